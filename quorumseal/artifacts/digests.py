@@ -13,6 +13,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.platforms.files import is_link
 from quorumseal.system.files import not_regular_file_error, open_regular_file, reading
 from quorumseal.terminal.screen import Progress
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -88,7 +89,7 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
 
 def _refuse_link(path: str) -> None:
     """Reject a symbolic link, because it could point to another file by the time a program uses it."""
-    if os.path.islink(re.sub(_TRAILING_SEPARATORS, "", path)):
+    if is_link(re.sub(_TRAILING_SEPARATORS, "", path)):
         reason = f"{shell_quote(path)} is a symbolic link"
         raise UserFacingError("usage.file", reason, "Specify the file or directory that it points to.")
 
@@ -104,7 +105,7 @@ def _walk(top: str) -> Iterator[UnhashedFile]:
         with reading(directory), os.scandir(directory) as entries:
             for entry in entries:
                 name = prefix + entry.name
-                if entry.is_dir(follow_symlinks=False):
+                if entry.is_dir(follow_symlinks=False) and not is_link(entry.path):
                     directories.append((entry.path, f"{name}/"))
                 elif entry.is_file(follow_symlinks=False):
                     yield UnhashedFile(path=entry.path, size=entry.stat().st_size, name_in_directory=name)

@@ -20,7 +20,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.artifact_files import ArtifactFile, match_files
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
-from quorumseal.system.files import open_regular_file
+from quorumseal.system.files import check_usable_names, open_regular_file
 from quorumseal.terminal.screen import Progress
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 
@@ -105,9 +105,10 @@ def _artifact_of(request: Request, found: UnhashedFile, sha256: bytes) -> Subjec
 def _search(directories: Iterable[str], name: str) -> str | None:
     """Return the path of the first file with this name in the directories, or None.
 
-    Artifact names have already been validated, so they cannot escape a directory. Both Unicode normalization
-    forms are tried, because some macOS file systems store a letter such as ü as two code points.
+    Both Unicode normalization forms are tried, because some macOS file systems store a letter such as ü as
+    two code points.
     """
+    check_usable_names([name])
     spellings = (name, normalize("NFC", name), normalize("NFD", name))
     paths = (os.path.join(directory, spelling) for directory in directories for spelling in spellings)
     return next(filter(os.path.isfile, paths), None)

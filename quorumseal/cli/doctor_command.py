@@ -13,6 +13,7 @@ from quorumseal.cli.doctor_results import DiagnosticResult, DoctorChecks, failed
 from quorumseal.cli.options import HomeOption
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, plain
+from quorumseal.platforms.support import check_unix
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
@@ -98,6 +99,8 @@ def _find_programs(options: Options) -> list[tuple[_Program, Path]]:
 def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     found: list[DiagnosticResult] = []
     try:
+        if program is _COORDINATOR:
+            check_unix("The coordinator")
         checks: DoctorChecks = import_module(program.module)
         found.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
     except QuorumsealError as failure:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Final
 
 from quorumseal.errors import UserFacingError
+from quorumseal.platforms.console import discard_pending_input, is_terminal
 from quorumseal.system.files import read_bytes
 
 _MAX_PASSPHRASE_BYTES: Final = 4096
@@ -27,7 +28,7 @@ def add_yes_option(parser: ArgumentParser) -> None:
 
 def can_ask() -> bool:
     """Return whether standard input is a terminal at which a user can answer prompts."""
-    return sys.stdin is not None and sys.stdin.isatty()
+    return sys.stdin is not None and is_terminal(sys.stdin)
 
 
 def ask(prompt: str) -> str:
@@ -35,7 +36,7 @@ def ask(prompt: str) -> str:
     if not can_ask():
         reason = "Cannot prompt for confirmation because standard input is not a terminal. Nothing was signed"
         raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
-    _discard_pending_input()
+    discard_pending_input()
     sys.stderr.write(prompt)
     sys.stderr.flush()
     return sys.stdin.readline().strip()
@@ -92,13 +93,6 @@ def read_passphrase(file: str | None, prompt: str) -> bytes:
     from getpass import getpass
 
     with suppress(EOFError):
-        return getpass(prompt).encode()
+        # Windows reports a character such as an emoji as two UTF-16 surrogates, which must be joined.
+        return getpass(prompt).encode("utf-16", "surrogatepass").decode("utf-16").encode()
     raise declined()
-
-
-def _discard_pending_input() -> None:
-    """Discard earlier input, so that a "yes" typed before the prompt appeared cannot confirm anything."""
-    with suppress(ImportError):
-        import termios
-
-        termios.tcflush(sys.stdin, termios.TCIFLUSH)

@@ -12,7 +12,7 @@ Because the second-key file is itself the source, losing the file can never resu
 """
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from hashlib import sha256
@@ -30,7 +30,6 @@ from quorumseal.keys.key_files import (
     write_key_file,
     write_second_key_file,
 )
-from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.ed25519 import SECRET_BYTES
 from quorumseal.proofs.signatures.keys import (
     Ed25519PrivateKey,
@@ -147,7 +146,7 @@ def add_second_key(source: str, directory: Path) -> str:
     if public.is_hybrid:
         return source
     # The name depends on the source too, so that a retry with a corrected source does not reuse a wrong one.
-    first = source.removeprefix(f"{directory}/")
+    first = source.removeprefix(f"{directory}{os.sep}")
     path = str(directory / (sha256(public.spki + os.fsencode(first)).hexdigest()[:12] + SECOND_KEY_SUFFIX))
     if not os.path.lexists(path):
         write_second_key_file(path, first, _new_second_key())
@@ -164,7 +163,7 @@ def find_own_keys() -> list[str]:
 
     If a key has a file, its source is the file's path, so the key can still sign without an ssh-agent.
     """
-    in_agent = [key.public for key in list_agent_keys()]
+    in_agent = [key.public for key in _list_agent_keys()]
     sources: dict[PublicKey, str] = {}
     for name in _DEFAULT_SSH_KEY_FILES:
         with suppress(UserFacingError):
@@ -176,14 +175,21 @@ def find_own_keys() -> list[str]:
     return list(sources.values())
 
 
-def _find_in_agent(fingerprint: str) -> SshAgentKey | None:
-    return next((key for key in list_agent_keys() if key.public.ssh_fingerprint == fingerprint), None)
+def _list_agent_keys() -> Sequence[PrivateKey]:
+    from quorumseal.keys.ssh_agent import list_agent_keys  # A user with a key file never loads this module.
+
+    return list_agent_keys()
 
 
-def _require_in_agent(fingerprint: str, how_to_add: str) -> SshAgentKey:
+def _find_in_agent(fingerprint: str) -> PrivateKey | None:
+    return next((key for key in _list_agent_keys() if key.public.ssh_fingerprint == fingerprint), None)
+
+
+def _require_in_agent(fingerprint: str, how_to_add: str) -> PrivateKey:
     if key := _find_in_agent(fingerprint):
         return key
-    start = "" if os.environ.get("SSH_AUTH_SOCK") else 'eval "$(ssh-agent)" && '
+    from quorumseal.platforms.ssh_agent import with_ssh_agent
+
     reason = f"The key {shell_quote(fingerprint)} is not loaded in an ssh-agent"
     next_step = "To load the key, run this command (for a PKCS#11 token, add -s LIBRARY):"
-    raise UserFacingError("key.ssh_agent", reason, next_step, command=start + how_to_add)
+    raise UserFacingError("key.ssh_agent", reason, next_step, command=with_ssh_agent(how_to_add))

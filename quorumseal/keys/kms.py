@@ -16,6 +16,7 @@ from subprocess import DEVNULL, PIPE, Popen
 from typing import Final
 
 from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingError
+from quorumseal.platforms.support import check_unix
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote, visible
@@ -60,6 +61,7 @@ class KmsKey:
     """
 
     def __init__(self, source: str) -> None:
+        check_unix("Signing with a key management service")
         self.public = read_kms_public_key(source)
         self._uri, _, self._file = source.partition("#")
         self._child: Popen[bytes] | None = None

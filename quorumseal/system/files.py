@@ -7,13 +7,15 @@ Operating system errors are converted to ``UserFacingError``.
 
 import os
 import stat
-from collections.abc import Callable, Iterator
+import sys
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from io import FileIO
 from typing import BinaryIO, Final
 
-from quorumseal.errors import FormatError, UserFacingError
-from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.platforms.files import create_private_file, install_new, install_replacing
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 
 # O_NONBLOCK and O_NOFOLLOW do not exist on Windows, and O_BINARY exists only on Windows.
 _NONBLOCK: Final[int] = getattr(os, "O_NONBLOCK", 0)
@@ -67,13 +69,33 @@ def not_regular_file_error(path: str) -> UserFacingError:
     return UserFacingError("usage.file", reason, "Use a regular file instead.")
 
 
+def check_usable_names(names: Sequence[str]) -> None:
+    """On Windows, refuse relative paths that would not name separate, ordinary files inside a directory.
+
+    The signed format allows names such as ``C:x``, ``a:b``, and ``CON``. On Windows, these refer to another
+    drive, a hidden data stream, and a device. An honest coordinator admits no such artifact, but a malicious
+    one could use them to make the agent read or write outside the directory that the user chose.
+    """
+    if sys.platform == "win32":
+        from quorumseal.rules.file_names import check_names
+
+        try:
+            check_names(names)
+        except QuorumsealError as error:
+            reason = (
+                f"The file name {quote_untrusted_name(str(error.facts['name']))} cannot be used on Windows"
+            )
+            next_step = "Notify the coordinator's operator, or run the command on Linux."
+            raise UserFacingError("file.name", reason, next_step) from None
+
+
 def replace_file(path: str, data: bytes) -> None:
     """Create or replace a file atomically, so that a crash leaves either the old or the new content.
 
     The file keeps its permissions, and also its owner if this process runs as root. If the path is a symbolic
     link, the link itself is replaced, because an attacker may have created it to redirect the write.
     """
-    with _writing_atomically(path, os.replace, mode=0o666) as file:
+    with _writing_atomically(path, install_replacing, opener=None) as file:
         if os.path.exists(path) and not os.path.islink(path):
             _copy_access(os.lstat(path), file.name)
         file.write(data)
@@ -84,16 +106,20 @@ def write_private_file(path: str, *, replace: bool) -> AbstractContextManager[Bi
 
     If ``replace`` is false and the file already exists, leaving the context raises a ``UserFacingError``.
     """
-    return _writing_atomically(path, os.replace if replace else os.link, mode=0o600)
+    return _writing_atomically(
+        path, install_replacing if replace else install_new, opener=create_private_file
+    )
 
 
 @contextmanager
-def _writing_atomically(path: str, install: Callable[[str, str], None], *, mode: int) -> Iterator[BinaryIO]:
+def _writing_atomically(
+    path: str, install: Callable[[str, str], None], *, opener: Callable[[str, int], int] | None
+) -> Iterator[BinaryIO]:
     """Yield a temporary file, then flush it to disk and call ``install`` to give it the name ``path``."""
     draft = f"{path}.{os.urandom(8).hex()}.draft"
     try:
         with _writing(path):
-            with open(draft, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
+            with open(draft, "xb", opener=opener) as file:
                 yield file
                 file.flush()
                 os.fsync(file.fileno())
@@ -130,6 +156,6 @@ def _writing(path: str) -> Iterator[None]:
 
 def _copy_access(old: os.stat_result, path: str) -> None:
     """Copy the old file's owner and mode, so that a service can still read a file that root has replaced."""
-    if hasattr(os, "geteuid") and os.geteuid() == 0:
+    if sys.platform != "win32" and hasattr(os, "geteuid") and os.geteuid() == 0:
         os.chown(path, old.st_uid, old.st_gid, follow_symlinks=False)
     os.chmod(path, stat.S_IMODE(old.st_mode))

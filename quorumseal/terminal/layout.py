@@ -3,6 +3,7 @@
 
 import os
 import re
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, TextIO
 from unicodedata import category, east_asian_width
@@ -65,7 +66,7 @@ def _width(stream: TextIO, environment: Mapping[str, str]) -> int:
 
 
 GAP: Final = "  "
-_QUOTED: Final = re.compile(r"(?<!\w)'[^']+'")
+_QUOTED: Final = re.compile(r"(?<!\w)'[^']+'" + ('|"[^"]+"' if sys.platform == "win32" else ""))
 """Matches quoted untrusted text. If it were wrapped, part of it could look like Quorumseal's own output."""
 _PROTECTED_SPACE: Final = "\0"
 _MIN_VALUE_WIDTH: Final = 8

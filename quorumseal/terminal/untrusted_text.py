@@ -16,6 +16,7 @@ also escaped. The annotations are:
 import os
 import re
 import shlex
+import sys
 from collections.abc import Iterator
 from typing import Final
 from unicodedata import category, name, normalize
@@ -101,6 +102,14 @@ _PLAIN_ASCII: Final = re.compile(r"[ -~]*")
 
 def shell_quote(text: str) -> str:
     """Quote text, if necessary, so that it is safe to display and a shell reads it as a single argument."""
+    if sys.platform == "win32":
+        from quorumseal.platforms.windows_quoting import quote_for_windows
+
+        return quote_for_windows(text, ascii_only=_escape(text) != text)
+    return _quote_for_unix(text)
+
+
+def _quote_for_unix(text: str) -> str:
     if _escape(text) == text:
         return shlex.quote(text)
     # ANSI-C quoting ($'…') displays invisible and misleading characters as escape sequences, which the shell
@@ -109,12 +118,14 @@ def shell_quote(text: str) -> str:
 
 
 def quote_untrusted_name(text: str) -> str:
-    """Quote an untrusted name like ``shell_quote``, and also prevent the name from being word-wrapped.
+    """Quote an untrusted name for display, and prevent the name from being word-wrapped.
+
+    The result is the same on every operating system. For a command, use ``shell_quote`` instead.
 
     Spaces in a long name are escaped. Otherwise, an attacker could choose a file name that wraps so that
     part of the name looks like a sentence from Quorumseal.
     """
-    quoted = shell_quote(text)
+    quoted = _quote_for_unix(text)
     if " " not in text or (quoted == f"'{text}'" and len(text) <= _MAX_UNBROKEN_CHARS):
         return quoted
     return "$'" + "".join(map(_escape_byte, os.fsencode(text))).replace(" ", "\\x20") + "'"

@@ -25,7 +25,7 @@ from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.rules import index_keys
 from quorumseal.rules.bundle_builder import bundle_name, make_bundle
-from quorumseal.system.files import open_regular_file, read_bytes, reading
+from quorumseal.system.files import check_usable_names, open_regular_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, read_transfer_file, write_transfer_file
@@ -186,6 +186,7 @@ def write_pack(
             # put each bundle in its own directory instead of renaming it.
             bundle = write_file(make_bundle(ceremony, audit.store, audit.trees.prove))
             parent = directory / "bundles" / str(ceremony.chain[-1].position)
+            check_usable_names([bundle_name(ceremony)])
             _write(parent / bundle_name(ceremony), [bundle.decode()])
     for reference in audit.store.references():
         is_evidence = reference.content is AttachmentKind.EVIDENCE

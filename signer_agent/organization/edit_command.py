@@ -2,7 +2,6 @@
 """Implements ``quorumseal policy edit``, which drafts a policy change and adds the first signature."""
 
 import os
-import shlex
 import subprocess
 from argparse import ArgumentParser, ArgumentTypeError
 from contextlib import suppress
@@ -20,6 +19,7 @@ from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.retirement import draft_new_log, select_retired
+from quorumseal.platforms.programs import DEFAULT_EDITOR, split_command
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
@@ -234,9 +234,11 @@ def _edit(agent: Agent, config: PolicyConfig) -> str:
         raise UserFacingError("usage.no_terminal", reason, next_step, command=command)
     replace_file(file, write_policy_config(config).encode())
     with suppress(OSError, ValueError):
-        if subprocess.run([*shlex.split(editor or "vi"), file], check=False).returncode == 0:  # noqa: S603 - the user chose the editor
+        if subprocess.run([*split_command(editor or DEFAULT_EDITOR), file], check=False).returncode == 0:  # noqa: S603 - the user chose the editor
             return file
-    reason = f"The editor {shell_quote(editor or 'vi')} could not be started, or exited with an error"
+    reason = (
+        f"The editor {shell_quote(editor or DEFAULT_EDITOR)} could not be started, or exited with an error"
+    )
     raise UserFacingError("usage.editor", reason, next_step, command=command)
 
 

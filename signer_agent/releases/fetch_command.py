@@ -17,7 +17,7 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.image_file_split import images_in
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import check_usable_names, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import verdict_line
@@ -121,6 +121,7 @@ def _fetch_status(context: CommandContext, directory: str) -> None:
 def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
     ceremony = _find_valid_release(context, release)
     published, _ = fetch_published(context.agent, ceremony)
+    check_usable_names([bundle_name(ceremony), *(path for path, _ in published.beside)])
     # Write the status file first, so that a new bundle is never in a directory with an older status file.
     # The bundle's file name is computed locally, because a name from the coordinator would be untrusted.
     status, bundle = _write(

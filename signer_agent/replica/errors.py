@@ -113,4 +113,5 @@ def corrupted_replica_error(home: AgentHome) -> UserFacingError:
 def _unusable_replica_error(home: AgentHome, code: str, fault: str) -> UserFacingError:
     file = shell_quote(str(home.replica_file))
     next_step = "Sign any unsent statements again later. To make the next command download the log again:"
-    return UserFacingError(code, f"{file} {fault}", next_step, command=f"mv {file} {file}.old")
+    old = shell_quote(f"{home.replica_file}.old")
+    return UserFacingError(code, f"{file} {fault}", next_step, command=f"mv {file} {old}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Starts ``agent run`` at each login, using a systemd user unit on Linux or a launchd agent on macOS."""
+"""Starts ``agent run`` at login, using systemd on Linux, launchd on macOS, or the registry on Windows."""
 
 import hashlib
 import os
@@ -21,19 +21,28 @@ _RESTART_SECONDS: Final = 30
 
 def can_start_at_login() -> bool:
     """Return whether this user has a service manager. There is often none in a container or after ``su``."""
+    if sys.platform == "win32":
+        return True
     if _is_macos():
         return _succeeds("launchctl", "print", f"gui/{os.getuid()}")
     return _succeeds("systemctl", "--user", "show-environment")
 
 
 def start_at_login(home: AgentHome) -> Path:
-    """Start the agent now and at each login, and return the path of the service definition file."""
+    """Start the agent now and at each login, and return the path of the file or value that does so."""
     name = f"quorumseal-agent-{hashlib.sha256(os.fsencode(home.directory)).hexdigest()[:8]}"
     # -P prevents Python from importing a module in the working directory instead of Quorumseal's own module.
     program = [sys.executable, "-P", "-m", "quorumseal", "agent", "run", "--home", str(home.directory)]
+    if sys.platform == "win32":
+        from quorumseal.platforms.windows_login import start_now_and_at_login
+
+        try:
+            return Path(start_now_and_at_login(name, program[1:]))
+        except OSError as error:
+            raise _cannot_start(home, f"of an error: {error.strerror}") from None
     if _is_macos():
         file, domain = Path.home() / "Library" / "LaunchAgents" / f"{name}.plist", f"gui/{os.getuid()}"
-        _write(file, write_plist(name, program, home.directory / "agent.log"))
+        _write(file, write_plist(name, program, home.log_file))
         _succeeds("launchctl", "bootout", f"{domain}/{name}")  # This fails harmlessly if it was not running.
         steps: list[tuple[str, ...]] = [("launchctl", "bootstrap", domain, str(file))]
     else:
@@ -44,10 +53,13 @@ def start_at_login(home: AgentHome) -> Path:
         steps = [("systemctl", "--user", *verb) for verb in verbs]
     for step in steps:
         if not _succeeds(*step):
-            reason = f"Cannot start your agent at login because {' '.join(map(shell_quote, step))} failed"
-            command = home.command("agent run")
-            raise UserFacingError("agent.login", reason, "To start your agent manually:", command=command)
+            raise _cannot_start(home, f"{' '.join(map(shell_quote, step))} failed")
     return file
+
+
+def _cannot_start(home: AgentHome, cause: str) -> UserFacingError:
+    reason, command = f"Cannot start your agent at login because {cause}", home.command("agent run")
+    return UserFacingError("agent.login", reason, "To start your agent manually:", command=command)
 
 
 def write_unit(program: Sequence[str]) -> bytes:

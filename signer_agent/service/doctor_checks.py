@@ -5,7 +5,6 @@ None of the checks prompts for a passphrase.
 """
 
 import shutil
-import stat
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -24,6 +23,8 @@ from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
+from quorumseal.platforms.files import find_directory_fix
+from quorumseal.platforms.support import check_unix
 from quorumseal.policy_text.formatting import unconfirmed_texts
 from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.times import day_text
@@ -68,9 +69,9 @@ def _run_check(
 
 def _examine_files(agent: Agent) -> Iterator[DiagnosticResult]:
     directory = shell_quote(str(agent.home.directory))
-    if agent.home.directory.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        message = f"Other users can replace the files in {directory}"
-        yield failed_check(message, "To restrict access", f"chmod 700 {directory}")
+    if command := find_directory_fix(str(agent.home.directory), directory):
+        message = f"Other users can read or replace the files in {directory}"
+        yield failed_check(message, "To restrict access", command)
     if agent.replica.database.run("PRAGMA quick_check") != [("ok",)]:
         raise corrupted_replica_error(agent.home)
     yield passed_check("Your copy of the log passed the database integrity check")
@@ -169,6 +170,7 @@ def _examine_publisher(agent: Agent) -> Iterator[DiagnosticResult]:
         shell_quote(str(agent.home.settings_file)),
     )
     for name in dict.fromkeys((*assigned, *agent.settings.publish)):
+        check_unix("The publisher")
         if (commands := agent.settings.publish.get(name)) is None:
             yield failed_check(
                 f"The target {name} has no command", f"Add a [publish.{name}] table to {file}."

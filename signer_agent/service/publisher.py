@@ -12,6 +12,7 @@ from threading import Thread
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
+from quorumseal.platforms.support import check_unix
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import approved_request, load_ceremony
 from quorumseal.rules.delivery import RETRY_DELAY, Delivery, DeliveryReason, DeliveryState, deliveries_of
@@ -51,6 +52,7 @@ class Publisher:
         self.is_busy = False
         for target in own_targets(agent):
             if target.name in agent.settings.publish:
+                check_unix("The publisher")  # The settings can gain a target while the agent runs.
                 worker = self._workers.setdefault(target.name, _Worker(self._open_agent, self._screen))
                 self.is_busy |= worker.keep_working(agent, target)
             else:

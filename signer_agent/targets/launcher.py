@@ -29,6 +29,9 @@ def main() -> NoReturn:
     if kind not in _SCRIPTS or not all(map(os.environ.get, ("QUORUMSEAL_PRODUCT", "QUORUMSEAL_VERSION"))):
         sys.stdout.write(_HELP)
         sys.exit(ExitCode.DONE if kind in ("-h", "--help") else ExitCode.USAGE)
+    if sys.platform == "win32":
+        sys.stderr.write("quorumseal-target is not available on Windows. Run the publisher on Linux.\n")
+        sys.exit(ExitCode.USAGE)
     interpreter = [sys.executable, "-P"] if _SCRIPTS[kind].suffix == ".py" else ["bash"]
     environment = os.environ | {"QUORUMSEAL_PYTHON": sys.executable}
     os.execvpe(interpreter[0], [*interpreter, str(_SCRIPTS[kind]), *arguments], environment)  # noqa: S606

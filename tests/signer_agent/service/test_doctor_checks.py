@@ -29,7 +29,7 @@ FAULTS: dict[str, Callable[[AgentFactory], object]] = {
     "other users of this computer": lambda laptops: (laptops.home("dan").directory / "signing.key").chmod(
         0o644
     ),
-    "Other users can replace": lambda laptops: laptops.home("dan").directory.chmod(0o777),
+    "Other users can read or replace": lambda laptops: laptops.home("dan").directory.chmod(0o777),
     "Your key is blocked": lambda laptops: laptops.org.block("dan", "alice bob"),
     "The policy expires": lambda laptops: laptops.org.change(expires=laptops.org.now + DAY),
     "rejection of widget 1.0 is not in the log": swallow_a_veto,

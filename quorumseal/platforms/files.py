@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Creates private files, checks that files are private, renames files, and recognizes links.
+
+Unix has permission bits. Windows ignores them and has access control lists (ACLs) instead. On both, a secret
+file is private from the moment it is created. If it were restricted afterward, another user could open it in
+between, and read the secret through that handle later.
+"""
+
+import os
+import stat
+import sys
+
+if sys.platform == "win32":
+    import msvcrt
+    import time
+    from contextlib import suppress
+
+    from quorumseal.platforms import windows_security as security
+    from quorumseal.platforms.windows_acl import find_fix
+
+_NAME_SURROGATE = 1 << 29
+"""The bit in a Windows reparse tag that marks a link, as opposed to a placeholder such as OneDrive's."""
+_RETRY_SECONDS = (0.01, 0.05, 0.2, 0.5, 1)
+
+
+def create_private_file(path: str, flags: int) -> int:
+    """Create a file that only its owner can access. This is an ``opener`` for ``open(path, "xb")``."""
+    if sys.platform == "win32":
+        return security.create_file(path)
+    return os.open(path, flags, 0o600)
+
+
+def create_private_directory(path: str) -> None:
+    """Create a directory that only its owner can access. Raises ``FileExistsError`` if the path exists."""
+    if sys.platform == "win32":
+        security.create_directory(path)
+    else:
+        os.mkdir(path, 0o700)
+
+
+def find_file_fix(descriptor: int, quoted_path: str) -> str | None:
+    """If other users have any access to an open file, return a command that restricts it."""
+    if sys.platform == "win32":
+        access = security.access_of_handle(msvcrt.get_osfhandle(descriptor))
+        return find_fix(access, security.current_user(), quoted_path, is_directory=False)
+    return f"chmod 600 {quoted_path}" if os.fstat(descriptor).st_mode & 0o077 else None
+
+
+def find_directory_fix(path: str, quoted_path: str) -> str | None:
+    """If a directory exposes its files to other users, return a command that restricts it.
+
+    On Unix, that takes write access. On Windows, any access counts, because new files inherit it.
+    """
+    if sys.platform == "win32":
+        return find_fix(
+            security.access_of_path(path), security.current_user(), quoted_path, is_directory=True
+        )
+    return f"chmod 700 {quoted_path}" if os.stat(path).st_mode & (stat.S_IWGRP | stat.S_IWOTH) else None
+
+
+def install_replacing(draft: str, path: str) -> None:
+    """Rename a file atomically, and replace ``path`` if it exists.
+
+    Windows refuses while another process, such as a virus scanner, has either file open, so it is retried.
+    """
+    if sys.platform == "win32":
+        for seconds in _RETRY_SECONDS:
+            with suppress(PermissionError):
+                return os.replace(draft, path)
+            time.sleep(seconds)
+    return os.replace(draft, path)
+
+
+def install_new(draft: str, path: str) -> None:
+    """Give a file the name ``path`` atomically, unless that exists. The caller removes the draft."""
+    (os.rename if sys.platform == "win32" else os.link)(draft, path)  # On Unix, a rename would overwrite.
+
+
+def is_link(path: str) -> bool:
+    """Whether a path is a symbolic link or a Windows junction, which any user can create for a directory."""
+    if sys.platform == "win32":
+        return os.path.lexists(path) and bool(os.lstat(path).st_reparse_tag & _NAME_SURROGATE)
+    return os.path.islink(path)
