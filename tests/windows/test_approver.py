@@ -225,7 +225,7 @@ def test_a_passphrase_is_not_echoed_and_an_early_yes_confirms_nothing(org: Mixed
 
     invitation = org.run(OPERATOR, "coordinator invite bobby --json").json["invitation"]
     with closing(Terminal(org, f"join {invitation} --new-key --no-at-login --yes", "bobby")) as terminal:
-        for prompt in ("assphrase", "again"):
+        for prompt in ("Enter a passphrase", "Confirm the passphrase"):
             terminal.read_until(prompt)
             terminal.type("größtes-Geheimnis")
         assert terminal.finish() == 0
