@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a Windows build of CPython under Wine, from the directory that ``scripts/wine`` has prepared.
 
-Wine is not Windows. In particular, it derives a file's ACL from the Unix permission bits, has one user, and has
-no working ``icacls``. The scripts in ``guest`` run inside Wine.
+Wine is not Windows. In particular, it derives a file's ACL from the Unix permission bits, has one user, and
+has no working ``icacls``. The scripts in ``guest`` run inside Wine.
 """
 
 import os
@@ -38,7 +38,7 @@ class Wine:
             if not re.match("(?i)QUORUMSEAL|SSH|XDG|PYTHON|PAGER|EDITOR|VISUAL|.*_proxy", name)
         }
         self.environment = inherited | {
-            "LC_ALL": "C.UTF-8",  # Wine needs this to convert file names. The Windows code page is still 1252.
+            "LC_ALL": "C.UTF-8",  # Wine converts file names with this. The code page is still 1252.
             "PYTHONPATH": windows_path(ROOT),
             "WINEDEBUG": "-all",
             "WINEPATH": windows_path(directory / "python/Library/bin"),
@@ -105,7 +105,7 @@ def agent_pipe(wine: Wine, *, owner: str = "", is_silent: bool = False) -> Itera
                     agent.sendall(requests[-1])
                     size = agent.recv(4, socket.MSG_WAITALL)
                     answer = size + agent.recv(int.from_bytes(size), socket.MSG_WAITALL)
-                print(answer.hex(), file=server.stdin, flush=True)  # noqa: T201
+                print(answer.hex(), file=server.stdin, flush=True)
 
     with wine.spawn(windows_path(GUEST / "agent_pipe.py"), owner, stderr=subprocess.STDOUT) as server:
         assert server.stdout is not None
