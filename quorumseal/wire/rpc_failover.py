@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends RPCs to the coordinator, with timeouts, retries, and failover between its addresses."""
 
-import ctypes
 import random
 import threading
 import time
@@ -14,6 +13,7 @@ from typing import Any, Final
 import grpc
 
 from quorumseal.errors import CoordinatorError, QuorumsealError
+from quorumseal.platforms.libc import LIBC
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.version import VERSION
 from quorumseal.wire.auth_tokens import AUTH_HEADER, TOKEN_RENEWAL_INTERVAL, VERSION_HEADER, AuthToken
@@ -189,8 +189,8 @@ def _use_one_heap() -> None:
     By default, each thread gets its own heap, which keeps the memory that was freed there. A download's
     chunks arrive on any of gRPC's threads, so the peak memory would grow with the number of those threads.
     """
-    with suppress(AttributeError, OSError):  # Other C libraries do not have this function.
-        ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)
+    with suppress(AttributeError):  # Other C libraries do not have this function.
+        LIBC.mallopt(_M_ARENA_MAX, 1)
 
 
 def _open_channel(address: str, certificate_pem: bytes | None) -> grpc.Channel:

@@ -45,5 +45,6 @@ def wine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Wine]:
 def org(wine: Wine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[MixedOrg]:
     """Yield an organization that Bob has joined from Windows. Everybody else has Linux."""
     with closing(MixedOrg(tmp_path_factory.mktemp("team"), wine)) as mixed:
-        mixed.create_organization()
+        # Bob is first, so that a failure of his is reported before the others wait for him.
+        mixed.create_organization({"bob": "security", "alice": "engineering", "carol": "release"})
         yield mixed
