@@ -380,7 +380,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     # This message shows no facts, because a malicious coordinator could use them to name its own package.
     ("caller.version", "The coordinator no longer supports this version of Quorumseal",
      "Install the latest version from the same source as this one: pipx install --force '.[agent]'"),
-    ("caller.token", "The authentication token is malformed", *_UPGRADE),
+    ("caller.token", "The authentication token is missing or malformed", *_UPGRADE),
     ("message.malformed", "The message that was sent has an invalid {field}", *_UPGRADE),
     ("message.malformed", "The message that was sent is malformed", *_UPGRADE),
     ("message.unknown_field", "The coordinator runs an older version than this program",

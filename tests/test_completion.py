@@ -13,6 +13,7 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
     ("typed", "offered"),
     [
         ("ver", "verify"),
+        ("agent ", "run token"),
         ("key ", "rotate offline block"),
         ("verify widget.tar.gz --tr", "--trust"),
         ("export policy ky", "kyverno"),

@@ -12,7 +12,7 @@ from tests.harness.process_org import ProcessOrg
 ROOT = Path(__file__).resolve().parents[1]
 MAX_CODE_LINES_LOADED = 12_300
 """This budget covers hybrid signatures, artifact downloads, and the targets that an approval publishes to."""
-MAX_COMMANDS = 47
+MAX_COMMANDS = 48
 UNWANTED = {"coordinator", "jwt", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
 
 
@@ -33,6 +33,7 @@ def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Proc
     assert sum(count_code_lines(file) for file in files if file.exists()) <= MAX_CODE_LINES_LOADED
     assert not loaded & UNWANTED
     assert not loaded & {"quorumseal.kernel.verifier", "quorumseal.rules.proposals"}
+    assert not [name for name in loaded if name.startswith(("google.rpc", "grpc_"))]
     assert not [name for name in loaded if "monitor" in name.split(".")]
 
 

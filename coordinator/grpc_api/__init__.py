@@ -8,4 +8,5 @@ large messages.
 
 ``servicer`` has one method for each RPC. It relies on ``log_paging`` to serve the log with long polling.
 Blocking work runs in a thread pool or in the writer thread, and its CPU time is charged to the caller.
+``statuses`` maps errors to gRPC status codes, and ``standard_services`` provides health and reflection.
 """

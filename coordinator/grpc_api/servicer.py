@@ -86,7 +86,7 @@ def read_record(
 ) -> wire.ReleaseRecord:
     """Return the record of one product version, or raise ``release.unknown`` if it was never requested."""
     ceremonies = ceremonies_of(transaction, product, version)
-    require(bool(ceremonies), "release.unknown")
+    require(bool(ceremonies), "release.unknown", release=f"{product}@{version}")
     record = make_record(
         ceremonies, state, transaction, transaction.attachments(digests_to_read(ceremonies)), at=at
     )

@@ -7,8 +7,8 @@ from typing import Final
 from grpc import StatusCode
 
 from quorumseal.error_messages import explain_to_member
-from quorumseal.errors import QuorumsealError
-from quorumseal.wire.errors import HALTED_CODES, RETRYABLE_CODES
+from quorumseal.errors import FormatError, QuorumsealError
+from quorumseal.wire.errors import HALTED_CODES, RETRYABLE_CODES, write_fact
 
 MAX_MESSAGE_CHARACTERS: Final = 300
 _STATUSES: Final = {
@@ -35,10 +35,13 @@ def status_of(error: QuorumsealError) -> StatusCode:
 def message_of(error: QuorumsealError) -> str:
     """Return an error's code and a sentence about it, for tools such as grpcurl.
 
-    The exception's own text is not used, because it can describe the coordinator's database or files.
+    An error's free text is left out, because it can describe the coordinator's database or files. The only
+    exception is a parser's description of what is malformed.
     """
     if status_of(error) is StatusCode.UNAVAILABLE:
         reason = "This coordinator cannot serve the request now. Try another address, or try again later"
     else:
-        reason = explain_to_member(QuorumsealError(error.code, **error.facts)).reason
+        facts = {name: fact for name, fact in error.facts.items() if write_fact(fact) is not None}
+        shown = error if isinstance(error, FormatError) else QuorumsealError(error.code, **facts)
+        reason = explain_to_member(shown).reason
     return f"{error.code}: {reason}"[:MAX_MESSAGE_CHARACTERS]

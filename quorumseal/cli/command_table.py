@@ -69,6 +69,7 @@ _CORE_COMMANDS: Final = {
 
     "join": Command(f"{_ORGANIZATION}.join_command", "Join an organization with an invitation"),
     "agent run": Command("signer_agent.service.run_command", "Verify and cosign the log continuously"),
+    "agent token": Command("signer_agent.service.token_command", "Print an API token for gRPC tools"),
     "policy show": Command(f"{_ORGANIZATION}.show_command", "Describe the active policy"),
     "policy check": Command(f"{_ORGANIZATION}.check_command", "Preview what a policy file would change"),
     "policy edit": Command(f"{_ORGANIZATION}.edit_command", "Propose a policy change"),
@@ -97,7 +98,7 @@ COMMANDS: Final = _CORE_COMMANDS | {
 }
 GROUPS: Final = {
     "trust": "Update a trust file",
-    "agent": "Run your agent continuously",
+    "agent": "Run your agent, or print an API token",
     "policy": "View or change signers and approval rules",
     "key": "Rotate, block, or set up a key",
     "coordinator": "Set up and run the server",

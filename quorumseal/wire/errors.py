@@ -74,7 +74,7 @@ def write_error(error: QuorumsealError, status_code: int, message: str) -> bytes
 
     info = error_details_pb2.ErrorInfo(reason=error.code.replace(".", "_").upper(), domain=ERROR_DOMAIN)
     for name, fact in list(error.facts.items())[:MAX_FACTS]:
-        if (text := _write_fact(fact)) is not None:
+        if (text := write_fact(fact)) is not None:
             info.metadata[name] = text
             if info.ByteSize() > MAX_INFO_BYTES:
                 del info.metadata[name]
@@ -110,7 +110,8 @@ def is_allowed_error_code(code: str) -> bool:
     )
 
 
-def _write_fact(fact: Fact) -> str | None:
+def write_fact(fact: Fact) -> str | None:
+    """Return a fact as an ``ErrorInfo`` metadata value, or None if it is free text, which is not sent."""
     if isinstance(fact, tuple):
         return ",".join([*filter(_WORD.fullmatch, fact)][:MAX_TEXTS_PER_FACT])
     text = format_timestamp(fact) if isinstance(fact, datetime) else str(fact)

@@ -78,6 +78,7 @@ import signer_agent.requests.request_command
 import signer_agent.requests.revoke_command
 import signer_agent.service.doctor_checks
 import signer_agent.service.run_command
+import signer_agent.service.token_command
 from quorumseal import addon_registry
 from quorumseal.addon_api import hooks
 from quorumseal.addon_api.child_process import Worker
@@ -177,6 +178,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(signer_agent.releases.submit_command),
         command(signer_agent.organization.join_command),
         command(signer_agent.service.run_command),
+        command(signer_agent.service.token_command),
         command(signer_agent.organization.show_command),
         command(signer_agent.organization.check_command),
         command(signer_agent.organization.edit_command),
