@@ -29,5 +29,9 @@ class MonitoredOrg(InMemoryOrg):
 
     def check(self) -> Report:
         """Run one round of the monitor."""
-        host = SimpleNamespace(stored_log=lambda: (self.state, self.store), sync_if_possible=lambda **_: None)
+        host = SimpleNamespace(
+            stored_log=lambda: (self.state, self.store),
+            sync_if_possible=lambda **_: None,
+            read_all_logs=lambda: None,
+        )
         return self._monitor.check(cast("AgentHost", host))
