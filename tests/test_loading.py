@@ -33,7 +33,10 @@ def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Proc
     assert sum(count_code_lines(file) for file in files if file.exists()) <= MAX_CODE_LINES_LOADED
     assert not loaded & UNWANTED
     assert not loaded & {"quorumseal.kernel.verifier", "quorumseal.rules.proposals"}
-    assert not [name for name in loaded if name.startswith(("google.rpc", "grpc_"))]
+    # gRPC itself imports the empty top-level packages of its extensions, if they are installed.
+    assert not [
+        name for name in loaded if name.startswith(("google.rpc", "grpc_health.", "grpc_reflection."))
+    ]
     assert not [name for name in loaded if "monitor" in name.split(".")]
 
 

@@ -369,8 +369,9 @@ class CoordinatorServicer:
         return head.state
 
     async def _ceremony(self, slot: ConcurrencySlot, digest: str) -> CeremonyState:
-        found = self._state().open_ceremonies.get(digest)
-        return found or await self._read(slot, lambda history, _: load_ceremony(history, digest))
+        if (found := self._state().open_ceremonies.get(digest)) is not None:
+            return found
+        return await self._read(slot, lambda history, _: load_ceremony(history, digest))
 
     async def _read(self, slot: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
         state = self._state()

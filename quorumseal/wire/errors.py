@@ -70,15 +70,16 @@ _CODES: Final = frozenset(
 
 def write_error(error: QuorumsealError, status_code: int, message: str) -> bytes:
     """Serialize an error as a ``google.rpc.Status``, with the facts that ``read_error`` would accept."""
-    from google.rpc import error_details_pb2, status_pb2
+    from google.rpc.error_details_pb2 import ErrorInfo
+    from google.rpc.status_pb2 import Status
 
-    info = error_details_pb2.ErrorInfo(reason=error.code.replace(".", "_").upper(), domain=ERROR_DOMAIN)
+    info = ErrorInfo(reason=error.code.replace(".", "_").upper(), domain=ERROR_DOMAIN)
     for name, fact in list(error.facts.items())[:MAX_FACTS]:
         if (text := write_fact(fact)) is not None:
             info.metadata[name] = text
             if info.ByteSize() > MAX_INFO_BYTES:
                 del info.metadata[name]
-    status = status_pb2.Status(code=status_code, message=message)
+    status = Status(code=status_code, message=message)
     status.details.add().Pack(info)
     return status.SerializeToString()
 
@@ -88,11 +89,12 @@ def read_error(data: bytes) -> CoordinatorError:
 
     If the code is malformed or is not allowed from a coordinator, the result is ``coordinator.refused``.
     """
-    from google.rpc import error_details_pb2, status_pb2
+    from google.rpc.error_details_pb2 import ErrorInfo
+    from google.rpc.status_pb2 import Status
 
-    info = error_details_pb2.ErrorInfo()
+    info = ErrorInfo()
     with suppress(DecodeError):
-        any(detail.Unpack(info) for detail in status_pb2.Status.FromString(data).details)
+        any(detail.Unpack(info) for detail in Status.FromString(data).details)
     if info.domain != ERROR_DOMAIN or not (reason := _REASON.fullmatch(info.reason)):
         return CoordinatorError("coordinator.refused")
     code = ".".join(reason.groups()).lower()

@@ -8,7 +8,6 @@ structure. The client does not verify signatures or log entries. The agent's rep
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from datetime import timedelta
 from functools import cached_property
 from typing import Final, TypeVar
 
@@ -33,6 +32,7 @@ from quorumseal.wire.protobuf_conversion import (
     at_most,
     read_envelope,
     read_object,
+    write_duration,
     write_envelope,
 )
 from quorumseal.wire.rpc_failover import RETRY_SECONDS, ChannelPool
@@ -74,7 +74,7 @@ class GrpcTransport:
         request = wire.ReadLogRequest(
             origin=origin or "",
             start_index=start,
-            max_wait=timedelta(seconds=wait_seconds),
+            max_wait=write_duration(wait_seconds),
             skip_old_logs=origin is None,
         )
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
@@ -183,9 +183,7 @@ class GrpcTransport:
         self._call(wire.EnrollRequest(enrollment=write_envelope(enrollment)), wire.EnrollResponse)
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        request = wire.CallAddOnRequest(
-            add_on=add_on, message=message, max_wait=timedelta(seconds=wait_seconds)
-        )
+        request = wire.CallAddOnRequest(add_on=add_on, message=message, max_wait=write_duration(wait_seconds))
         return self._call(request, wire.CallAddOnResponse, CALL_SECONDS + wait_seconds).message
 
     def close(self) -> None:

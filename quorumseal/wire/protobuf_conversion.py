@@ -2,7 +2,8 @@
 """Converts values to and from protobuf messages, which both the client and the coordinator distrust."""
 
 from collections.abc import Sequence
-from typing import Final, TypeVar
+from datetime import timedelta
+from typing import Any, Final, TypeVar
 
 from quorumseal.errors import FormatError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
@@ -43,6 +44,11 @@ def _read_signature(message: wire.Envelope.Signature) -> Signature:
     signature = Signature(keyid=check_digest(message.keyid), sig=message.sig, mldsa44=message.mldsa44 or None)
     signature.check()
     return signature
+
+
+def write_duration(seconds: float) -> Any:
+    """Return a value for a ``Duration`` field. A timedelta works, but the type stubs do not allow it."""
+    return timedelta(seconds=seconds)
 
 
 def read_object(data: bytes, kind: type[_Object]) -> _Object:

@@ -8,7 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -20,7 +20,7 @@ import grpc
 from coordinator.process.limits import raise_open_files
 from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.invitations import SERVER_NAME
-from quorumseal.wire.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE
+from quorumseal.wire.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE, write_duration
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from scripts.measurements.costs import Cost, format_result, measure
 from scripts.measurements.long_log import LongLog
@@ -110,7 +110,7 @@ async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
     async def read(channel: grpc.aio.Channel, start: int, wait: float) -> wire.ReadLogResponse:
         token = AuthToken.make("acme", log.agent_keys["bob"], at=datetime.now(UTC))
         sent_request = wire.ReadLogRequest(
-            origin=origin, start_index=start, max_wait=timedelta(seconds=wait)
+            origin=origin, start_index=start, max_wait=write_duration(wait)
         ).SerializeToString()
         call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/ReadLog")
         return wire.ReadLogResponse.FromString(

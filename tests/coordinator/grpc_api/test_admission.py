@@ -4,7 +4,6 @@
 import asyncio
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock
@@ -17,7 +16,7 @@ from coordinator.grpc_api.servicer import MAX_STATEMENT_BYTES
 from coordinator.process.limits import Limits
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.wire.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE, write_envelope
+from quorumseal.wire.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE, write_duration, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.coordinator.grpc_api.test_dispatch import open_silent_calls
 from tests.harness.database_org import eventually
@@ -37,7 +36,7 @@ def without_log(tmp_path: Path) -> Iterator[GrpcOrg]:
 def wait_for_log(served: GrpcOrg) -> bytes:
     state = served.state
     return wire.ReadLogRequest(
-        origin=state.policy.log.origin, start_index=state.size, max_wait=timedelta(seconds=MAX_WAIT_SECONDS)
+        origin=state.policy.log.origin, start_index=state.size, max_wait=write_duration(MAX_WAIT_SECONDS)
     ).SerializeToString()
 
 
@@ -58,7 +57,7 @@ def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
     served: GrpcOrg, seconds: float
 ) -> None:
     handler = served.handlers["echo"] = Mock(return_value=b"")
-    message = wire.CallAddOnRequest(add_on="echo", max_wait=timedelta(seconds=seconds)).SerializeToString()
+    message = wire.CallAddOnRequest(add_on="echo", max_wait=write_duration(seconds)).SerializeToString()
     assert error_of(call_raw_rpc, served, "CallAddOn", message).code == "message.malformed"
     handler.assert_not_called()
 
@@ -128,7 +127,7 @@ def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
     served: GrpcOrg, method: str
 ) -> None:
     served.handlers["silent"] = lambda _: Future()
-    wait_for_add_on = wire.CallAddOnRequest(add_on="silent", max_wait=timedelta(seconds=MAX_WAIT_SECONDS))
+    wait_for_add_on = wire.CallAddOnRequest(add_on="silent", max_wait=write_duration(MAX_WAIT_SECONDS))
     message = wait_for_log(served) if method == "ReadLog" else wait_for_add_on.SerializeToString()
     with ThreadPoolExecutor() as pool:
         answer = pool.submit(call_raw_rpc, served, method, message)

@@ -7,7 +7,6 @@ import socket
 import ssl
 import threading
 from collections.abc import Iterator
-from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -19,7 +18,7 @@ from coordinator.grpc_api.servicer import MAX_MESSAGE_BYTES
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.statement_notes import Evidence
-from quorumseal.wire.protobuf_conversion import SERVICE, write_envelope
+from quorumseal.wire.protobuf_conversion import SERVICE, write_duration, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
@@ -52,8 +51,8 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
         ("ListReleases", wire.ListReleasesRequest(page_token="9" * 30), "message.malformed"),
         ("ListOpenRequests", wire.ListOpenRequestsRequest(page_token="-1"), "message.malformed"),
         ("ListReleases", wire.ListReleasesRequest(page_token="²"), "message.malformed"),
-        ("ReadLog", wire.ReadLogRequest(max_wait=timedelta(seconds=61)), "message.malformed"),
-        ("ReadLog", wire.ReadLogRequest(max_wait=timedelta(seconds=-0.5)), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(max_wait=write_duration(61)), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(max_wait=write_duration(-0.5)), "message.malformed"),
         ("BatchGetAttachments", wire.BatchGetAttachmentsRequest(digests=["\0"]), "format.malformed"),
         (
             "BatchGetAttachments",
