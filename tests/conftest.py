@@ -104,6 +104,8 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     directory = item.path.relative_to(Path(__file__).parent).parts[0]
     if directory in PURE and item.get_closest_marker("exploration") is None:
         item.add_marker("covered")
+    if item.get_closest_marker("deep") and not DEEP:
+        item.add_marker(pytest.mark.skip(reason="This test runs only with --deep."))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -51,7 +51,13 @@ def test_the_core_releases_without_any_add_on() -> None:
     assert "1 passed" in output_of("scripts.without_add_ons")
 
 
-@pytest.mark.parametrize("name", MEASUREMENTS)
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=() if options == "--help" or name == "signers" else pytest.mark.deep)
+        for name, (options, _, _) in MEASUREMENTS.items()
+    ],
+)
 def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
     options, programs, last = MEASUREMENTS[name]
     for program in programs.split():
@@ -60,6 +66,7 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
     assert last in output_of(f"scripts.measurements.{name} {options}").splitlines()[-1]
 
 
+@pytest.mark.deep
 def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) -> None:
     shape = "--years 1.01 --per-day 0.02 --people 12 --keep-years 0.5"
     sizes = output_of(f"scripts.measurements.ten_years {tmp_path} {shape}")

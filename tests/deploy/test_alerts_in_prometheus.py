@@ -32,7 +32,6 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 
 from coordinator.server.settings import DataDirectory, change_setting, read_settings
 from quorumseal.rules.size_limits import MIB, STATUS_WARNING_BYTES
-from tests.conftest import DEEP
 from tests.deploy.test_alerts import ALERTS, ROOT
 from tests.harness.database_org import eventually
 from tests.harness.fake_clock import skip_time
@@ -42,7 +41,6 @@ from tests.harness.prometheus import Prometheus, running_prometheus
 from tests.harness.web import QuietHandler, http_server
 from tests.scenarios.commands.test_full_status_file import OldOrg
 
-only_deep: Final = pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
 PROBLEM_QUERIES: Final = {
     "faults": "max by (code) (quorumseal_fault)",
     "warnings": "max by (code) (quorumseal_warning)",
@@ -411,7 +409,7 @@ def test_every_shipped_alert_has_a_fault_that_fires_it() -> None:
     assert set().union(*FAULTS.values()) == ALERTS.keys()
 
 
-@only_deep
+@pytest.mark.deep
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
 def test_a_fault_fires_exactly_its_alerts(fault: Fault, site: Site) -> None:
@@ -443,7 +441,7 @@ def run_releases(team: ProcessOrg, numbers: range) -> None:
             agents.pop().kill()  # A laptop goes offline in the middle of a long poll.
 
 
-@only_deep
+@pytest.mark.deep
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: Site) -> None:

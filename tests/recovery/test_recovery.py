@@ -6,7 +6,6 @@ from typing import Final
 
 import pytest
 
-from tests.conftest import DEEP
 from tests.recovery import reverts
 from tests.recovery.explorer import play_history
 from tests.recovery.invariants import Invariant, InvariantViolationError
@@ -46,8 +45,6 @@ EVERYDAY_SEEDS: Final = sorted({seed for _, seed, _ in DETECTIONS})
 """The seeds of every run. Changing the events or their weights changes all histories, and needs new seeds."""
 FURTHER_SEEDS: Final = [seed for seed in range(50) if seed not in EVERYDAY_SEEDS]
 
-only_with_deep = pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
-
 
 def test_the_everyday_histories_cover_every_situation_and_violate_no_invariant() -> None:
     covered = sum(map(play_history, EVERYDAY_SEEDS), Counter[str]())
@@ -55,13 +52,13 @@ def test_the_everyday_histories_cover_every_situation_and_violate_no_invariant()
     assert set(covered) == SITUATIONS
 
 
-@only_with_deep
+@pytest.mark.deep
 @pytest.mark.parametrize("seed", FURTHER_SEEDS)
 def test_a_further_history_violates_no_invariant(seed: int) -> None:
     play_history(seed)
 
 
-@only_with_deep
+@pytest.mark.deep
 @pytest.mark.parametrize(("revert", "seed", "invariant"), DETECTIONS)
 def test_a_vulnerability_that_is_put_back_violates_its_invariant(
     revert: reverts.Revert, seed: int, invariant: Invariant, monkeypatch: pytest.MonkeyPatch

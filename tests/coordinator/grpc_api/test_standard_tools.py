@@ -13,7 +13,6 @@ import pytest
 
 from quorumseal.wire.invitations import SERVER_NAME
 from quorumseal.wire.protobuf_conversion import SERVICE
-from tests.conftest import DEEP
 from tests.harness.grpc_org import TLS, GrpcOrg, token_of
 from tests.harness.process_org import ProcessOrg
 
@@ -63,7 +62,7 @@ def test_the_grpcurl_examples_in_the_documentation_work(team: ProcessOrg) -> Non
         assert shown in page
 
 
-@pytest.mark.skipif(not DEEP, reason="compiling the probe takes a minute; set QUORUMSEAL_DEEP=1")
+@pytest.mark.deep  # Compiling the probe takes a minute.
 def test_a_stock_health_probe_tells_a_serving_coordinator_from_a_standby(
     postgresql_url: str, tmp_path: Path
 ) -> None:
