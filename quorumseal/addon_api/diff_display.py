@@ -3,7 +3,6 @@
 
 import json
 import os
-import shlex
 import subprocess
 import sys
 import webbrowser
@@ -17,6 +16,7 @@ from quorumseal.addon_api.child_process import run_worker
 from quorumseal.addon_api.inspector_runner import InspectionInput
 from quorumseal.addon_registry import DIFF_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.platforms.programs import split_command
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
@@ -91,7 +91,7 @@ def _show_in_pager(text: str, stream: TextIO) -> None:
         # If the pager cannot be run, fall back to printing the text directly.
         with suppress(OSError, ValueError, IndexError, subprocess.CalledProcessError):
             subprocess.run(  # noqa: S603 - the user chooses the pager
-                shlex.split(os.environ.get("PAGER", "less -R")),
+                split_command(os.environ.get("PAGER", "less -R")),
                 input=text.encode(),
                 stdout=stream,
                 env={"LESS": "FRXPsPress Space for more, or q to quit", "LESSCHARSET": "utf-8", **os.environ},

@@ -56,7 +56,8 @@ process that has access to the signing key. For each review, the agent starts ``
 process. The inspector forks a sandboxed process for each artifact, for each comparison, and for the evidence
 (see ``sandbox`` and ADR 16). A sandboxed process has limits on time and memory and, on Linux, can make almost
 no system calls. A compromised sandboxed process can return false findings, but it cannot mark anything as
-verified.
+verified. On Windows, which cannot fork, each of these processes is a new interpreter. Neither there nor on
+macOS is it kept from the user's files or the network (ADR 52).
 
 The sandbox restricts how code can be written, and does not cover all of the inspection. A sandboxed process
 cannot import modules, so decoders must be loaded before the fork. The Sigstore library and the registry

@@ -54,6 +54,8 @@ def test_a_windows_user_sees_the_same_findings_and_rejects(org: MixedOrg) -> Non
     )
     assert {"install-script", "tests-failed"} <= {finding["code"] for finding in on_windows}
     assert on_windows == on_linux
+    screens = [org.run(name, "review widget@2.0", exit_code=None).text for name in ("bob", "carol")]
+    assert ["· On Windows, inspection is not sandboxed" in screen for screen in screens] == [True, False]
     org.run("bob", "reject widget@2.0 --reason 'Später, wegen 安全.' --yes")
     assert org.state("2.0") == "rejected"
     assert "Später, wegen 安全." in org.run("alice", "show widget@2.0", exit_code=None).text
