@@ -105,7 +105,7 @@ if sys.platform == "win32":
         job = HANDLE(_kernel.CreateJobObjectW(None, None))
         try:
             if not (
-                job
+                job.value
                 and _kernel.SetInformationJobObject(job, _EXTENDED_LIMITS_CLASS, limits, len(limits))
                 and _kernel.AssignProcessToJobObject(job, HANDLE(handle))
             ):

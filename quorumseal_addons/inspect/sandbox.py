@@ -56,7 +56,9 @@ def run_sandboxed(
 
 def list_sandbox_findings() -> list[Finding]:
     """Return a finding if untrusted files are read with less protection than is normal for this system."""
-    if sys.platform == "win32" or SANDBOX_NOTICE or can_set_up_sandbox():
+    if sys.platform == "win32":
+        return []
+    if SANDBOX_NOTICE or can_set_up_sandbox():
         return []
     if not find_allowed_calls()[1]:
         says = "Files were read without a seccomp sandbox, which requires Linux on x86-64 or arm64"

@@ -26,7 +26,8 @@ from quorumseal_addons.inspect.sandbox import run_sandboxed
 
 def sandboxed(code, *, seconds=120):
     work = partial(eval, f"exec({code!r}, names := {{}}) or str(names.get('answer', 'finished')).encode()")
-    return run_sandboxed(work, memory_bytes=64 << 20, cpu_seconds=60, until=time.monotonic() + seconds).decode()
+    until = time.monotonic() + seconds
+    return run_sandboxed(work, memory_bytes=64 << 20, cpu_seconds=60, until=until).decode()
 """
 """``sandboxed`` stands for a reader that an attacker has taken over, and returns its variable ``answer``."""
 
@@ -131,7 +132,8 @@ try:
     sandboxed("open('ran', 'w')")
 except UserFacingError as error:
     print(error.code)
-print(*(finding.code for finding in inspect(InspectionInput.read(FieldReader(json.load(sys.stdin)))).findings))
+result = inspect(InspectionInput.read(FieldReader(json.load(sys.stdin))))
+print(*(finding.code for finding in result.findings))
 """
     assert run_script(wine, script, tmp_path, sample().to_json()).split() == [
         "add_on.failed",
