@@ -115,13 +115,13 @@ def is_allowed_error_code(code: str) -> bool:
 def write_fact(fact: Fact) -> str | None:
     """Return a fact as an ``ErrorInfo`` metadata value, or None if it is free text, which is not sent."""
     if isinstance(fact, tuple):
-        return ",".join([*filter(_WORD.fullmatch, fact)][:MAX_TEXTS_PER_FACT])
+        return "".join(f"{word}," for word in [*filter(_WORD.fullmatch, fact)][:MAX_TEXTS_PER_FACT])
     text = format_timestamp(fact) if isinstance(fact, datetime) else str(fact)
     return text if _WORD.fullmatch(text) else None
 
 
 def _read_fact(name: str, text: str) -> Fact | None:
-    """Infer a fact's type from its form, because ``ErrorInfo`` has only strings. A list has commas."""
+    """Infer a fact's type, because ``ErrorInfo`` has only strings. Each list item ends in a comma."""
     if not text or "," in text:
         return tuple(filter(_WORD.fullmatch, text.split(",")[:MAX_TEXTS_PER_FACT]))
     if name in ("limit", "size") and _NUMBER.fullmatch(text):  # Other digits can be a name or a version.

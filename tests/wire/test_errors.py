@@ -27,7 +27,7 @@ def write(error: QuorumsealError) -> bytes:
 
 def test_words_numbers_and_instants_arrive_and_prose_does_not() -> None:
     plain: dict[str, Fact] = {"release": "widget@1.0", "limit": 7, "expired": START, "roles": ("a", "b")}
-    plain |= {"version": "2026", "nobody": ()}
+    plain |= {"version": "2026", "nobody": (), "away": ("alice",)}
     prose: dict[str, Fact] = {"detail": "Run this", "name": "\ud800", "signer": "-rf"}
     error = read_error(write(QuorumsealError("request.expired", **plain, **prose)))
     assert (error.code, error.facts) == ("request.expired", plain)

@@ -24,9 +24,10 @@ from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.statement_notes import RequestNotes
 from quorumseal.wire.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, download_artifact, upload_artifact
 from quorumseal.wire.transport import ArtifactChunk
+from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.agents import code_of
 from tests.harness.documents import DAY, rejection, request, sign, subject
-from tests.harness.grpc_org import GrpcOrg, enrollment_of, now
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
 from tests.harness.in_memory_org import ROLES
 from tests.harness.keys import secret
 
@@ -136,12 +137,23 @@ def test_only_the_files_of_a_live_release_request_are_accepted(org: GrpcOrg) -> 
     assert bytes_on_disk(org) == 0
 
 
-@pytest.mark.parametrize("digest", [b"", b"../../database", b"/etc/passwd".ljust(32, b"/")])
-def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: bytes) -> None:
-    link, asked = org.link("rita"), ask(org, b"good")
-    chunk = ArtifactChunk(size=1, data=b"x")
-    assert code_of(lambda: link.put_artifact(asked.digest, digest, 0, chunk)) == "storage.unnamed"
-    assert code_of(lambda: link.get_artifact(digest, 0)) in ("message.malformed", "storage.missing")
+@pytest.mark.parametrize(
+    ("digest", "codes"),
+    [
+        ("", ["format.malformed"] * 2),
+        ("sha256:" + "../../database".rjust(64, "/"), ["format.malformed"] * 2),
+        ("sha256:" + b"/etc/passwd".ljust(32, b"/").hex(), ["storage.unnamed", "storage.missing"]),
+    ],
+)
+def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: list[str]) -> None:
+    put = wire.PutArtifactRequest(request_digest=ask(org, b"good").digest, digest=digest, size=1, data=b"x")
+    calls = {"PutArtifact": put, "GetArtifact": wire.GetArtifactRequest(digest=digest)}
+    errors = [
+        error_of(call_raw_rpc, org, method, message.SerializeToString(), token_of("rita"))
+        for method, message in calls.items()
+    ]
+    assert [error.code for error in errors] == codes
+    assert bytes_on_disk(org) == 0
 
 
 @pytest.mark.parametrize(
