@@ -46,6 +46,7 @@ nav:
       - docs/manuals/agent.md
       - docs/manuals/shell.md
       - docs/how-to/write-an-approver.md
+      - examples/go-approver/README.md
   - Publish:
       - docs/how-to/publisher.md
       - docs/how-to/publish-pypi.md
