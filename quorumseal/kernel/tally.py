@@ -99,12 +99,12 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
     def seats_of(requirement: RoleRequirement) -> RoleTally:
         one_more = _add_passkeys({**own, _EXTRA_APPROVER: {requirement.role}}, by_passkey, persons, rule)
         has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
-        members = {signer.name for signer in can_sign if requirement.role in signer.roles}
+        members = (signer.name for signer in can_sign if requirement.role in signer.roles)
         return RoleTally(
             role=requirement.role,
             threshold=requirement.threshold,
             signers=_sorted(name for name, role in seated.items() if role == requirement.role),
-            awaited=_sorted(members - decided) if has_room else (),
+            awaited=_sorted({*members} - decided) if has_room else (),
         )
 
     return Tally(
@@ -174,6 +174,8 @@ def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule
     A compromised approval page can make a passkey sign anything. Passkeys therefore count only if enough
     people have also approved with keys on their own computers.
     """
+    if not by_passkey:
+        return own
     reviewers = persons & own.keys()
     is_small = count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
     if len(reviewers) < (1 if is_small else MIN_NON_PASSKEY_APPROVERS):

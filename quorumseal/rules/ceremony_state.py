@@ -9,7 +9,7 @@ witnessed its commit.
 from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
-from functools import reduce
+from functools import cached_property, reduce
 from typing import TypeVar
 
 from quorumseal.errors import require
@@ -67,13 +67,11 @@ class Interruption(JsonObject):
     deadline: datetime
 
 
-class CeremonyState(Frozen, kw_only=True):
+class CeremonyState(Frozen, dict=True, kw_only=True):
     """A request and its decisions, along with its declarations, its end, and the witnesses of its commit."""
 
     ceremony: Ceremony
     notes: RequestNotes | Unreadable
-    opening: Tally
-    """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve."""
     chain: tuple[StoredEntry, ...]
     """The ceremony's entries: the request, each decision, and the commit or abort entry if there is one."""
     declared: tuple[LoggedDeclaration, ...] = ()
@@ -85,8 +83,15 @@ class CeremonyState(Frozen, kw_only=True):
     @classmethod
     def of(cls, ceremony: Ceremony, logged: StoredEntry) -> "CeremonyState":
         """Return the state of a ceremony whose request has just been logged."""
-        notes, opening = request_notes(ceremony.request), count(ceremony, ceremony.policy)
-        return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
+        return cls(ceremony=ceremony, notes=request_notes(ceremony.request), chain=(logged,), witnessed={})
+
+    @cached_property
+    def opening(self) -> Tally:
+        """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve.
+
+        It is computed on first use, because replaying the log does not need it.
+        """
+        return count(replace(self.ceremony, decisions=()), self.policy)
 
     @property
     def request(self) -> Request:

@@ -15,6 +15,7 @@ from typing import Final
 from quorumseal.errors import BadSignatureError, ProofError, quoted
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.log.merkle import EMPTY_ROOT, HASH_SIZE
+from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 
@@ -74,14 +75,12 @@ def split_note(note: bytes) -> tuple[str, tuple[tuple[str, bytes], ...]]:
     if len(note) > MAX_NOTE_BYTES:
         raise ProofError(f"a signed note can have at most {MAX_NOTE_BYTES} bytes")
     try:
-        whole = note.decode()
-        text, tail = whole.rsplit("\n\n", 1)
+        text, tail = note.decode().rsplit("\n\n", 1)
         lines = tail.removesuffix("\n").split("\n")
         signatures = tuple(map(_read_signature_line, lines))
     except ValueError:
         raise ProofError("this is not a signed note") from None
-    canonical = f"{text}\n\n" + "".join(signature_line(name, blob) for name, blob in signatures)
-    if canonical != whole or note.translate(None, _CONTROLS) != note:
+    if not tail.endswith("\n") or note.translate(None, _CONTROLS) != note:
         raise ProofError("this is not a signed note in canonical form")
     if len(set(lines)) < len(lines) or len(lines) > MAX_SIGNATURES:
         raise ProofError(f"a signed note can have at most {MAX_SIGNATURES} signatures, with no duplicates")
@@ -89,9 +88,9 @@ def split_note(note: bytes) -> tuple[str, tuple[tuple[str, bytes], ...]]:
 
 
 def _read_signature_line(line: str) -> tuple[str, bytes]:
-    _, name, encoded = line.split(" ")
-    blob = b64decode(encoded, validate=True)
-    if name.split() != [name] or "+" in name or len(blob) <= KEY_ID_SIZE:
+    dash, name, encoded = line.split(" ")
+    blob = decode_base64(encoded)
+    if dash != _EM_DASH or name.split() != [name] or "+" in name or len(blob) <= KEY_ID_SIZE:
         raise ValueError(line)
     return name, blob
 

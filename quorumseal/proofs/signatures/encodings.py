@@ -20,7 +20,9 @@ def decode_base64(text: str) -> bytes:
         data = base64.b64decode(text, validate=True)
     except ValueError:
         raise ValueError("this is not base64") from None
-    if encode_base64(data) != text:
+    # Complete groups of three bytes have only one encoding, so only the rest has to be compared.
+    groups = len(data) // 3
+    if encode_base64(data[3 * groups :]) != text[4 * groups :]:
         raise ValueError("this is not base64 in canonical form")
     return data
 

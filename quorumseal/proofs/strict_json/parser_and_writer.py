@@ -51,7 +51,7 @@ def read_json(data: bytes, *, max_bytes: int = DEFAULT_MAX_BYTES) -> JsonValue:
         ) from None
     if text[end:].strip(_WHITESPACE):
         raise FormatError(f"unexpected text {quoted(text[end:])} follows the document")
-    may_have_surrogate = "\\ud" in text or "\\uD" in text
+    may_have_surrogate = "\\" in text and ("\\ud" in text or "\\uD" in text)  # One character is found faster.
     del text  # The string can be four times the document's size, and the next check can need as much again.
     if may_have_surrogate:
         _check_strings(value)
@@ -77,8 +77,8 @@ def canonical_json(value: JsonValue) -> bytes:
 
 def _check_structure(data: bytes) -> None:
     """Reject deep nesting and too many values before the parser spends time and memory on them."""
-    opened = data.count(b"[") + data.count(b"{")
-    if opened <= MAX_DEPTH and opened + data.count(b",") <= MAX_VALUES:
+    # A short document cannot have too many values. ``replace`` finds rare bytes much faster than ``count``.
+    if len(data) <= MAX_VALUES and len(data) - len(data.replace(b"[", b"").replace(b"{", b"")) <= MAX_DEPTH:
         return
     if b"\\" in data:
         data = data.replace(b"\\\\", b"").replace(b'\\"', b"")
