@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the dashboard in Chromium."""
+"""Tests the dashboard in Chromium and, if ``QUORUMSEAL_DEEP`` is set, also in Firefox."""
 
 import shutil
 from collections.abc import Callable, Iterator
@@ -7,9 +7,10 @@ from pathlib import Path
 
 import axe_playwright_python  # type: ignore[import-untyped]
 import pytest
-from playwright.sync_api import Browser, Page, expect, sync_playwright
+from playwright.sync_api import Browser, sync_playwright
 
 from tests.audit.harness import AuditHarness, hand_over, run
+from tests.dashboard.browsers import BROWSERS, ChromiumTab, ColorScheme, Tab, open_firefox
 from tests.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
 from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
 from tests.harness.org_with_findings import OrgWithFindings
@@ -20,12 +21,12 @@ pytestmark = [
     pytest.mark.skipif(not CHROMIUM, reason="the pages were not seen in a browser, for lack of chromium"),
 ]
 AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
-VIOLATIONS = """async () => {
+VIOLATIONS = """(async () => {
   const runOnly = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
   const found = await axe.run(document, {runOnly, resultTypes: ["violations"]});
   return found.violations.map((violation) => `${violation.id}: ${violation.nodes[0].html}`);
-}"""
-OVERFLOWS = """() => [document.documentElement, ...document.querySelectorAll(".card")]
+})()"""
+OVERFLOWS = """[document.documentElement, ...document.querySelectorAll(".card")]
   .some((element) => element.scrollWidth > element.clientWidth)"""
 
 
@@ -38,28 +39,33 @@ def browser() -> Iterator[Browser]:
         started.close()
 
 
-@pytest.fixture(scope="module")
-def page(browser: Browser) -> Iterator[Page]:
-    with browser.new_context(permissions=["clipboard-read", "clipboard-write"]) as context:
-        yield context.new_page()
+@pytest.fixture(scope="module", params=BROWSERS)
+def tab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Tab]:
+    if request.param == "firefox":
+        with open_firefox(tmp_path_factory.mktemp("firefox")) as firefox:
+            yield firefox
+    else:
+        browser: Browser = request.getfixturevalue("browser")
+        with browser.new_context(permissions=["clipboard-read", "clipboard-write"]) as context:
+            yield ChromiumTab(context.new_page())
 
 
 def test_every_page_fits_and_meets_wcag_as_far_as_a_program_can_tell(
-    month: DashboardHarness, page: Page, count: Callable[..., int]
+    month: DashboardHarness, tab: Tab, count: Callable[..., int]
 ) -> None:
-    looks = [(320, "dark"), (1280, "light")]
+    looks: list[tuple[int, ColorScheme]] = [(320, "dark"), (1280, "light")]
     if count(0, deep=1):
         looks += [(320, "light"), (390, "light"), (390, "dark"), (1280, "dark")]
     for path in PATHS if len(looks) > 2 else ("/releases", "/releases/widget/2.4", "/people", "/audit"):
-        page.goto(month.url(path))
-        page.evaluate(AXE)
+        tab.goto(month.url(path))
+        tab.evaluate(f"(function () {{ {AXE}\n}}).call(window)")
         for width, scheme in looks:
-            page.set_viewport_size({"width": width, "height": 700})
-            page.emulate_media(color_scheme="dark" if scheme == "dark" else "light")
-            assert (page.evaluate(VIOLATIONS), page.evaluate(OVERFLOWS)) == ([], False), (path, width, scheme)
+            tab.set_appearance(width, scheme)
+            assert (tab.evaluate(VIOLATIONS), tab.evaluate(OVERFLOWS)) == ([], False), (path, width, scheme)
 
 
 def test_hostile_text_runs_no_script_even_without_the_content_security_policy(browser: Browser) -> None:
+    """This runs only in Chromium, because Firefox has no switch that disables the policy."""
     with (
         showing(org_that_says(HOSTILE), behind_sign_in=True) as pages,
         browser.new_context(bypass_csp=True, viewport={"width": 320, "height": 700}) as context,
@@ -71,31 +77,32 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
             assert "window.ran" in page.inner_text("main")
 
 
-def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(page: Page) -> None:
+def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(tab: Tab) -> None:
     org = OrgWithFindings(at=FOUNDED)
     asked = org.submit_request()
     with showing(org) as pages:
-        page.goto(pages.url("/releases/widget/1.0"))
-        page.get_by_label("Copy the command").click()
-        expect(page.locator(".copied")).to_be_attached(timeout=60_000)
-        assert page.evaluate("navigator.clipboard.readText()") == "quorumseal approve widget@1.0"
+        tab.goto(pages.url("/releases/widget/1.0"))
+        tab.click("//*[@aria-label = 'Copy the command']")
+        tab.wait_for("document.querySelector('.copied') != null")
+        assert tab.evaluate("navigator.clipboard.readText()") == "quorumseal approve widget@1.0"
         org.approve(asked, "alice")
-        expect(page.locator("main")).to_contain_text("alice approved", timeout=60_000)
-        expect(page.get_by_label("Copy the command")).to_be_focused()
-        assert "TrustedHTML" in page.evaluate(
-            "() => { try { document.body.innerHTML = 'x' } catch (e) { return e.message } }"
+        tab.wait_for("document.querySelector('main').textContent.includes('alice approved')")
+        assert tab.evaluate("document.activeElement.ariaLabel") == "Copy the command"
+        refusal = tab.evaluate(
+            "(() => { try { document.body.innerHTML = 'x' } catch (e) { return e.message } })()"
         )
+        assert "TrustedHTML" in refusal or "Sink type mismatch" in refusal  # The second text is Firefox's.
 
 
 def test_a_packs_pages_open_as_files_with_their_style(
-    page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tab: Tab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     org = AuditHarness()
     org.release()
     assert run(f"audit export pack --log {hand_over(org)}").exit == 0
-    page.goto((tmp_path / "pack/pages/index.html").as_uri())
-    page.get_by_role("link", name="Releases").click()
-    page.get_by_role("link", name="widget 1.0").click()
-    expect(page.locator("h1")).to_have_text("widget 1.0")
-    expect(page.locator("h1")).to_have_css("font-weight", "600")
+    tab.goto((tmp_path / "pack/pages/index.html").as_uri())
+    tab.click("//a[normalize-space() = 'Releases']")
+    tab.click("//a[contains(normalize-space(), 'widget 1.0')]")
+    assert tab.evaluate("document.querySelector('h1').innerText") == "widget 1.0"
+    assert tab.evaluate("getComputedStyle(document.querySelector('h1')).fontWeight") == "600"

@@ -9,7 +9,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, sync_playwright
 
+from tests.dashboard.browsers import BROWSERS, open_firefox
+from tests.dashboard.phone.firefox_phone import FirefoxPhone, Phone
 from tests.dashboard.phone.harness import PhoneBrowser, PhoneHarness
+from tests.harness.process_org import free_address
 
 
 @pytest.fixture(scope="package")
@@ -36,6 +39,29 @@ def new_acme(tmp_path: Path) -> Iterator[PhoneHarness]:
     """An organization that is not shared with other tests."""
     with PhoneHarness(f"sqlite:///{tmp_path}/log.db") as org:
         yield org
+
+
+@pytest.fixture
+def pages() -> str:
+    """The address at which a story's coordinator serves the dashboard."""
+    return free_address()
+
+
+@pytest.fixture(params=BROWSERS)
+def new_phone(
+    request: pytest.FixtureRequest, pages: str, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Phone]:
+    """A phone without a passkey, in each browser, whose approval page calls the coordinator at ``pages``."""
+    if request.param == "firefox":
+        with (
+            open_firefox(tmp_path_factory.mktemp("firefox")) as tab,
+            closing(FirefoxPhone(tab, f"http://{pages}")) as firefox,
+        ):
+            yield firefox
+    else:
+        phone = PhoneBrowser(request.getfixturevalue("chromium"), f"http://{pages}")
+        with closing(phone.context):
+            yield phone
 
 
 @pytest.fixture(scope="package")

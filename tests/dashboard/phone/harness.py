@@ -30,6 +30,7 @@ from quorumseal_addons.dashboard.phone.page_file import write_page
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.app import make_app
 from quorumseal_addons.dashboard.web.server import DashboardServer
+from tests.dashboard.browsers import ChromiumTab
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import (
     DAY,
@@ -165,7 +166,7 @@ class PhoneBrowser:
         self.context = browser.new_context(viewport={"width": 390, "height": 844}, has_touch=True)
         self.context.set_default_timeout(20_000)
         self.page, self._honest = self.context.new_page(), write_page(coordinator)
-        self.hosted = self._honest
+        self.tab, self.origin, self.hosted = ChromiumTab(self.page), PAGE, self._honest
         self.page.route(f"{PAGE}/**", lambda route: route.fulfill(body=self.hosted, content_type="text/html"))
         self._devtools = self.context.new_cdp_session(self.page)
         self._devtools.send("WebAuthn.enable")

@@ -1,44 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
 """An end-to-end test in which a person joins and approves a release using only a phone."""
 
-from contextlib import closing
-
 import pytest
-from playwright.sync_api import Browser
 
-from tests.dashboard.phone.harness import PhoneBrowser
-from tests.harness.authenticators import PAGE
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.dashboard.phone.firefox_phone import Phone
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
 
 
-def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg, chromium: Browser) -> None:
-    pages = free_address()
+def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(
+    team: ProcessOrg, pages: str, new_phone: Phone
+) -> None:
+    phone, page = new_phone, new_phone.origin
     team.create_organization({"alice": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{PAGE}"\n')
+        settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{page}"\n')
     team.serve()
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
-    phone = PhoneBrowser(chromium, f"http://{pages}")
     phone.hosted = team.run("alice", f"approval-page http://{pages}").out.encode()
-    with closing(phone.context):
-        assert phone.open(link) == "Welcome, pia"
-        phone.tap("Create my passkey", "Now call")
-        key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
-        phone.page.evaluate("localStorage.clear()")
-        assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
-        added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
-        assert f"passkey for pia, registered at {PAGE}: {key}" in added.text
-        team.sign_proposal("bob")
+    assert phone.open(link) == "Welcome, pia"
+    phone.tap("Create my passkey", "Now call")
+    key = "SHA256:" + phone.tab.evaluate("document.querySelector('.code').innerText").replace(" ", "")
+    phone.tab.evaluate("localStorage.clear()")
+    assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
+    added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
+    assert f"passkey for pia, registered at {page}: {key}" in added.text
+    team.sign_proposal("bob")
 
-        started = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes --json").json
-        before = phone.signatures
-        phone.open(f"{PAGE}/#{started['record']['main_request'][7:]}/pia")  # one: the link
-        phone.tap("Approve", "waiting for a witness")  # two: the button
-        assert phone.signatures == before + 1  # three: the finger
-        team.publish("widget@1.0")
-        phone.page.get_by_text("Bundle ready").wait_for()
+    started = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes --json").json
+    before = phone.signatures
+    phone.open(f"{page}/#{started['record']['main_request'][7:]}/pia")  # one: the link
+    phone.tap("Approve", "waiting for a witness")  # two: the button
+    assert phone.signatures == before + 1  # three: the finger
+    team.publish("widget@1.0")
+    phone.tab.wait_for_text("Bundle ready")
     assert "pia" in team.verify("1.0").text
     verified = team.verify("1.0", "--json").json
     assert (verified["verified"], verified["post_quantum"]) == (True, False)  # A passkey is classical.

@@ -5,14 +5,11 @@ import csv
 import json
 import re
 import time
-from contextlib import closing
 
 import pytest
-from playwright.sync_api import Browser
 
-from tests.dashboard.phone.harness import PhoneBrowser
-from tests.harness.authenticators import PAGE
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.dashboard.phone.firefox_phone import Phone
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.inspect.releases import junit, package
 from tests.notifications.harness import MailReceiver, mail_receiver
 
@@ -41,16 +38,16 @@ KINDS = ("a new script runs at installation", "a test failed")
 BOTH = ("alice approved (accepted 2 warnings)", "pia approved (accepted 2 warnings)")
 
 
-def found(team: ProcessOrg, pages: str, phone: PhoneBrowser, port: int) -> None:
+def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
     """A release needs alice, and bob or pia, who has only her phone."""
     team.create_organization({"alice": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(SETTINGS.format(pages=pages, page=PAGE, port=port))
+        settings.write(SETTINGS.format(pages=pages, page=phone.origin, port=port))
     team.serve()
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
     assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
     phone.tap("Create my passkey", "Now call")
-    key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
+    key = "SHA256:" + phone.tab.evaluate("document.querySelector('.code').innerText").replace(" ", "")
     team.run("alice", f"policy edit --add pia=security --key {key} --yes")
     team.sign_proposal("bob")
 
@@ -69,11 +66,10 @@ def assert_says(text: str, *phrases: str) -> None:
 
 
 def test_every_view_names_both_warnings_and_who_approved_despite_them(
-    team: ProcessOrg, chromium: Browser
+    team: ProcessOrg, pages: str, new_phone: Phone
 ) -> None:
-    pages = free_address()
-    phone = PhoneBrowser(chromium, f"http://{pages}")
-    with closing(phone.context), mail_receiver() as receiver:
+    phone = new_phone
+    with mail_receiver() as receiver:
         found(team, pages, phone, receiver.port)
         for name in ("alice", "bob"):
             (team.computer(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
@@ -83,7 +79,7 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
 
         asked = mail_to("pia", receiver, "Please review widget 1.0")
         assert_says(asked, *KINDS, "alice approved and accepted 2 warnings")
-        phone.open(re.findall(rf"{PAGE}/#\S+", asked)[0])
+        phone.open(re.findall(rf"{phone.origin}/#\S+", asked)[0])
         assert_says(phone.words, *FOUND, "alice approved anyway")
         phone.tap("Approve anyway…", "Warnings that you accept")
         phone.write("Called bob.")
@@ -106,5 +102,5 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         assert (row["warned"], row["despite"]) == ("alice; pia", "; ".join(CODES))
         (packed,) = pack.glob("pages/release-*.html")
         for address in (f"http://{pages}/releases/widget/1.0", packed.as_uri()):
-            phone.page.goto(address)
+            phone.tab.goto(address)
             assert_says(phone.words, *FOUND, *BOTH)
