@@ -67,11 +67,26 @@ class Interruption(JsonObject):
     deadline: datetime
 
 
-class CeremonyState(Frozen, dict=True, kw_only=True):
+class LazyTally(Frozen, dict=True):
+    """A ceremony's tally, which is counted on first use. All later states of the ceremony share it."""
+
+    ceremony: Ceremony
+
+    @cached_property
+    def value(self) -> Tally:
+        return count(self.ceremony, self.ceremony.policy)
+
+
+class CeremonyState(Frozen, kw_only=True):
     """A request and its decisions, along with its declarations, its end, and the witnesses of its commit."""
 
     ceremony: Ceremony
     notes: RequestNotes | Unreadable
+    opening: LazyTally
+    """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve.
+
+    Only the coordinator needs it, so replaying the log does not count it.
+    """
     chain: tuple[StoredEntry, ...]
     """The ceremony's entries: the request, each decision, and the commit or abort entry if there is one."""
     declared: tuple[LoggedDeclaration, ...] = ()
@@ -83,15 +98,8 @@ class CeremonyState(Frozen, dict=True, kw_only=True):
     @classmethod
     def of(cls, ceremony: Ceremony, logged: StoredEntry) -> "CeremonyState":
         """Return the state of a ceremony whose request has just been logged."""
-        return cls(ceremony=ceremony, notes=request_notes(ceremony.request), chain=(logged,), witnessed={})
-
-    @cached_property
-    def opening(self) -> Tally:
-        """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve.
-
-        It is computed on first use, because replaying the log does not need it.
-        """
-        return count(replace(self.ceremony, decisions=()), self.policy)
+        notes, opening = request_notes(ceremony.request), LazyTally(ceremony=ceremony)
+        return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
 
     @property
     def request(self) -> Request:

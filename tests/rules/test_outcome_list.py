@@ -12,6 +12,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules import index_keys, policy_lookup
 from quorumseal.rules.log_state import outcomes_of, read_snapshot, revocations_of, write_snapshot
 from quorumseal.rules.log_store import MemoryStore, StoredEntry
+from quorumseal.rules.outcome_list import outcome_of
 from quorumseal.rules.policy_lookup import LoggedPolicy, load_policy, policy_with_digest
 from tests.harness.documents import START
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
@@ -112,3 +113,10 @@ def test_the_cache_of_policies_is_bounded_and_returns_the_policy_with_the_digest
         assert policy_with_digest(org.store, policy.digest) == policy
         assert [*policy_lookup._policy_cache] == [policy.digest]
         assert load_policy(org.store, policy.digest).entry.policy == policy.digest
+
+
+def test_the_outcome_of_a_ceremony_is_the_one_that_the_log_lists() -> None:
+    org = InMemoryOrg()
+    requests = org.release(), org.release(action="revoke")
+    found = tuple(outcome_of(org.ceremony_state_of(request)) for request in requests)
+    assert found == outcomes_of(org.state, org.store)

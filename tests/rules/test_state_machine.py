@@ -117,6 +117,7 @@ def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
         return find(store, label, **bounds)
 
     asked = org.submit_request()
+    assert org.state.open_ceremonies[asked.digest].opening.value.seats  # This is counted once, on first use.
     monkeypatch.setattr(MemoryStore, "find", noting)
     monkeypatch.delattr(tally, "fill_seats")
     org.approve(asked, "alice")
