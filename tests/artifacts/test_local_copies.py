@@ -2,6 +2,7 @@
 """Tests which of a signer's local files are hashed for a request."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -75,3 +76,11 @@ def test_a_manifest_is_whatever_go_could_read_as_one(data: bytes, is_one: bool) 
 def test_a_file_that_changed_since_it_was_hashed_is_not_judged_by_its_new_bytes() -> None:
     with pytest.raises(QuorumsealError, match="changed"):
         check_not_manifest("renamed", subject(content=b"1").digest.sha256, "tool")
+
+
+def test_on_windows_a_name_with_a_drive_is_not_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorumseal.system.files.sys", SimpleNamespace(platform="win32"))
+    hostile = request("rita", POLICY, START, artifacts=(subject("C:/Users/bob/.ssh/id_ed25519", b"1"),))
+    with pytest.raises(QuorumsealError) as refused:
+        find_artifacts(hostile, [], ["dist"], no_progress)
+    assert refused.value.code == "file.name"

@@ -10,6 +10,7 @@ import shutil
 import stat
 import subprocess
 import time
+import tty
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -47,10 +48,9 @@ def test_a_windows_user_sees_the_same_findings_and_rejects(org: MixedOrg) -> Non
     for name in ("alice", "bob", "carol"):
         (org.computer(name) / "widget-2.0.tgz").write_bytes(package("2.0", postinstall="node setup.js"))
     (org.computer("alice") / "tests.xml").write_bytes(junit(3, "rejects an expired certificate"))
-    org.run("alice", "request widget@2.0 widget-2.0.tgz --evidence tests.xml --yes", exit_code=None)
+    org.run("alice", "request widget@2.0 widget-2.0.tgz --evidence tests.xml --no-approve --yes")
     on_windows, on_linux = (
-        org.run(name, "review widget@2.0 --json", exit_code=None).json["findings"]
-        for name in ("bob", "carol")
+        org.run(name, "review widget@2.0 --json").json["findings"] for name in ("bob", "carol")
     )
     assert {"install-script", "tests-failed"} <= {finding["code"] for finding in on_windows}
     assert on_windows == on_linux
@@ -63,7 +63,6 @@ def test_a_windows_user_sees_the_same_findings_and_rejects(org: MixedOrg) -> Non
 
 def test_no_command_ends_in_a_traceback(org: MixedOrg) -> None:
     org.release("3.0")
-    (org.computer("bob") / "report.txt").write_text("Nothing happened.")
     working = [
         "list",
         "show widget@1.0",
@@ -79,8 +78,8 @@ def test_no_command_ends_in_a_traceback(org: MixedOrg) -> None:
         "audit check pack --trust .quorumseal/trust.json",
         "approval-page https://approve.acme.example",
         "compare widget-3.0.tar.gz widget-3.0.tar.gz",
-        "trust update --trust .quorumseal/trust.json --status status.quorumseal.json",
-        "request widget@3.1 report.txt --yes",
+        "trust update --trust .quorumseal/trust.json --status status.json",
+        f"request widget@3.1 {org.build('3.1')} --yes",
         "remind widget@3.1",
         "extend widget@3.1 --deadline 20d --yes",
         "cancel widget@3.1 --reason Mistake. --yes",
@@ -91,7 +90,8 @@ def test_no_command_ends_in_a_traceback(org: MixedOrg) -> None:
     bare = [f"{name}{rest}" for name in COMMANDS for rest in ("", " --help") if name + rest != "agent run"]
     results = run_all(org, *working, *(line for line in bare if line not in working))
     assert {line: text for line, (code, text) in results.items() if code == 1 or "Traceback" in text} == {}
-    assert {line: results[line] for line in working if results[line][0] != 0} == {}
+    failed = {line: results[line] for line in working if results[line][0] != 0}
+    assert not failed, json.dumps(failed, indent=2)
     refused = {line for line, (_, text) in results.items() if "[usage.platform]" in text}
     assert refused & {*COMMANDS} == {
         name for name in COMMANDS if re.match("try|coordinator|release-key", name)
@@ -122,15 +122,15 @@ def test_the_agent_home_and_its_keys_are_private_and_movable(org: MixedOrg) -> N
     home = org.computer("bob") / ".quorumseal"
     assert len(keys := [*home.glob("*.key")]) == 2
     assert [path for path in (home, *keys) if stat.S_IMODE(path.stat().st_mode) & 0o007] == []
-    assert "Z:" not in (home / "agent.toml").read_text()
+    assert ".quorumseal" not in (home / "agent.toml").read_text()
 
 
 def test_a_key_file_that_other_users_can_read_is_refused(org: MixedOrg) -> None:
     with restoring(org.computer("bob") / ".quorumseal/agent.key") as key:
         key.chmod(0o644)
-        refused = org.run("bob", "list", exit_code=3)
-    assert "[key.exposed]" in refused.text
-    assert f"icacls {windows_path(key)} /inheritance:r /remove:g *S-1-1-0 /grant:r" in refused.text
+        refused = org.run("bob", "doctor", exit_code=3)
+    assert "other users of this computer can access it" in refused.text
+    assert f"icacls {windows_path(key)} /inheritance:r /remove:g *S-1-1-0 /grant:r" in refused.out
 
 
 @pytest.mark.parametrize("signal", ["SIGINT", "SIGBREAK"])
@@ -139,8 +139,8 @@ def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: MixedOrg, signa
     assert agent.stdout is not None
     assert "is following the log" in agent.stdout.readline()
     cosigned = org.computer("bob") / ".quorumseal/cosigned"
-    before = cosigned.read_bytes()
-    org.run("alice", f"request widget@4.{signal} {org.build(f'4.{signal}')} --yes")
+    before = cosigned.read_bytes() if cosigned.exists() else None
+    org.run("alice", f"request widget@4.{signal} {org.build(f'4.{signal}')} --no-approve --yes")
     assert any(f"4.{signal}" in line for line in agent.stdout)
     assert cosigned.read_bytes() != before
     results = run_all(org, "agent run", "doctor")
@@ -157,13 +157,13 @@ def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None
     for name in names:
         for machine in ("alice", "bob"):
             shutil.copy(bob / "planted.exe", org.computer(machine) / name)
-    org.run("alice", f"request widget@5.0 {' '.join(names)} --yes")
+    org.run("alice", f"request widget@5.0 {' '.join(names)} --no-approve --yes")
 
     assert "requires Git" in org.run("bob", "review widget@5.0 --source HEAD", exit_code=None).text
     org.windows_environment = {"EDITOR": "editor", "PAGER": "less"}
     try:
         assert org.run("bob", "policy edit", exit_code=2).text.count("[usage.editor]")
-        with closing(Terminal(org, "review widget@5.0 --diff")) as terminal:
+        with closing(Terminal(org, "-m", "quorumseal", "review", "widget@5.0", "--diff")) as terminal:
             terminal.read_until("less.exe")
             terminal.finish()
     finally:
@@ -178,12 +178,13 @@ def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None
 
 
 class Terminal:
-    """A command of Bob's that runs in Wine's console, which is attached to a pseudoterminal."""
+    """A Python process of Bob's that runs in Wine's console, which is attached to a pseudoterminal."""
 
-    def __init__(self, org: MixedOrg, line: str, machine: str = "bob") -> None:
+    def __init__(self, org: MixedOrg, *arguments: str, machine: str = "bob") -> None:
         self._ours, theirs = pty.openpty()
+        tty.setraw(theirs)  # Wine does this only when it first reads, and would miss an earlier Enter.
         self.shown = b""
-        self._process = org.spawn(machine, line, stdin=theirs, stdout=theirs, stderr=theirs)
+        self._process = org.spawn_python(machine, *arguments, stdin=theirs, stdout=theirs, stderr=theirs)
         os.close(theirs)
 
     @property
@@ -216,17 +217,27 @@ class Terminal:
         os.close(self._ours)
 
 
-def test_a_passphrase_is_not_echoed_and_an_early_yes_confirms_nothing(org: MixedOrg) -> None:
-    org.run("alice", f"request widget@6.0 {org.build('6.0')} --yes")
-    with closing(Terminal(org, "reject widget@6.0 --reason Unfinished.")) as terminal:
-        terminal.type("yes")
-        terminal.read_until('Type "yes"')
-        terminal.type("no")
-        assert terminal.finish() != 0
-    assert org.state("6.0") != "rejected"
+def test_a_yes_that_was_typed_before_the_prompt_confirms_nothing(wine: Wine, tmp_path: Path) -> None:
+    script = """
+import msvcrt, sys, time
+from quorumseal.cli.prompts import is_confirmed
+input("Ready?")
+print("Working")
+while not msvcrt.kbhit():
+    time.sleep(0.1)
+sys.exit(10 + is_confirmed("sign") + 2 * is_confirmed("repeat"))
+"""
+    with closing(MixedOrg(tmp_path, wine)) as org, closing(Terminal(org, "-c", script)) as terminal:
+        for shown, typed in ("Ready?", ""), ("Working", "yes"), ("to sign", "no"), ("to repeat", "yes"):
+            terminal.read_until(shown)
+            terminal.type(typed)
+        assert terminal.finish() == 12
 
+
+def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: MixedOrg) -> None:
     invitation = org.run(OPERATOR, "coordinator invite bobby --json").json["invitation"]
-    with closing(Terminal(org, f"join {invitation} --new-key --no-at-login --yes", "bobby")) as terminal:
+    joining = f"-m quorumseal join {invitation} --new-key --no-at-login --yes".split()
+    with closing(Terminal(org, *joining, machine="bobby")) as terminal:
         for prompt in ("Enter a passphrase", "Confirm the passphrase"):
             terminal.read_until(prompt)
             terminal.type("größtes-Geheimnis")
