@@ -25,7 +25,7 @@ def lock_directory(directory: Path) -> Iterator[None]:
         with (directory / "lock").open("ab") as file:
             try:
                 msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
-            except PermissionError:
+            except OSError:  # Windows reports EACCES, but Wine reports no particular error.
                 raise BlockingIOError from None
             yield
     else:

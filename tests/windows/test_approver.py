@@ -133,20 +133,34 @@ def test_a_key_file_that_other_users_can_read_is_refused(org: MixedOrg) -> None:
     assert f"icacls {windows_path(key)} /inheritance:r /remove:g *S-1-1-0 /grant:r" in refused.out
 
 
-@pytest.mark.parametrize("signal", ["SIGINT", "SIGBREAK"])
-def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: MixedOrg, signal: str) -> None:
-    agent = org.spawn_python("bob", windows_path(GUEST / "stop_agent.py"), signal)
+def wait_for_change(file: Path, before: bytes = b"") -> bytes:
+    """Wait until a file exists with other content than ``before``, and return that content."""
+    deadline = time.monotonic() + MAX_COMMAND_SECONDS
+    while not file.exists() or file.read_bytes() == before:
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+    return file.read_bytes()
+
+
+def start_agent(org: MixedOrg, stop_signal: str) -> subprocess.Popen[str]:
+    agent = org.spawn_python("bob", windows_path(GUEST / "stop_agent.py"), stop_signal)
     assert agent.stdout is not None
     assert "is following the log" in agent.stdout.readline()
+    return agent
+
+
+def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: MixedOrg) -> None:
+    org.release("4.0", approvers="bob")
+    agent = start_agent(org, "SIGINT")
     cosigned = org.computer("bob") / ".quorumseal/cosigned"
-    before = cosigned.read_bytes() if cosigned.exists() else None
-    org.run("alice", f"request widget@4.{signal} {org.build(f'4.{signal}')} --no-approve --yes")
-    assert any(f"4.{signal}" in line for line in agent.stdout)
-    assert cosigned.read_bytes() != before
+    before = cosigned.read_bytes() if cosigned.exists() else b""
+    org.run("carol", "approve widget@4.0 --yes")
+    wait_for_change(cosigned, before)
     results = run_all(org, "agent run", "doctor")
     assert "[agent.running]" in results["agent run"][1]
     assert "is a witness, and it is running" in results["doctor"][1]
     assert org.finish(agent).err == ""  # This closes the input, which raises the signal.
+    assert org.finish(start_agent(org, "SIGBREAK")).err == ""
 
 
 def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None:
@@ -159,7 +173,7 @@ def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None
             shutil.copy(bob / "planted.exe", org.computer(machine) / name)
     org.run("alice", f"request widget@5.0 {' '.join(names)} --no-approve --yes")
 
-    assert "requires Git" in org.run("bob", "review widget@5.0 --source HEAD", exit_code=None).text
+    assert "[review.diff]" in org.run("bob", "review widget@5.0 --source HEAD", exit_code=3).text
     org.windows_environment = {"EDITOR": "editor", "PAGER": "less"}
     try:
         assert org.run("bob", "policy edit", exit_code=2).text.count("[usage.editor]")
@@ -249,9 +263,12 @@ def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: MixedOrg) -> No
 
 def test_join_starts_the_agent_now_and_at_login(org: MixedOrg) -> None:
     invitation = org.run(OPERATOR, "coordinator invite bob-auditor --auditor --json").json["invitation"]
-    joined = org.run("bob-auditor", f"join {invitation} --at-login --yes")
-    value = re.search(r"Run\\(quorumseal-agent-\w{8})", "".join(joined.out.split()))
-    assert value, joined.text
+    joining = org.spawn("bob-auditor", f"join {invitation} --at-login --yes")
+    assert joining.stdout is not None
+    shown = joining.stdout.read()  # Wine passes standard error on to the agent, so that stream never ends.
+    assert joining.wait() == 0, shown
+    value = re.search(r"Run\\(quorumseal-agent-\w{8})", "".join(shown.split()))
+    assert value, shown
     query = ["wine", "reg", "query", r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run", "/v", value[1]]
     try:
         listed = subprocess.run(
@@ -259,10 +276,7 @@ def test_join_starts_the_agent_now_and_at_login(org: MixedOrg) -> None:
         )
         assert 'pythonw.exe" -P -m quorumseal agent run --home Z:' in listed.stdout
         log = org.computer("bob-auditor") / ".quorumseal/agent.log"
-        deadline = time.monotonic() + MAX_COMMAND_SECONDS
-        while not (log.exists() and log.read_bytes()) and time.monotonic() < deadline:
-            time.sleep(0.2)
-        assert "is following the log" in log.read_text()
+        assert b"is following the log" in wait_for_change(log)
     finally:
         stop = ["wine", "taskkill", "/f", "/im", "pythonw.exe"]  # This sees only the test's own Wine prefix.
         subprocess.run(stop, env=org.wine.environment, input=b"", capture_output=True, check=False)
