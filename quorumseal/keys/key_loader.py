@@ -88,8 +88,11 @@ def _open_first_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
     file = read_key_file(source)
     if not file.public.is_plain:
         return _require_in_agent(file.public.ssh_fingerprint, f"ssh-add {shell_quote(source)}")
-    in_agent = _find_in_agent(file.public.ssh_fingerprint) if file.is_openssh and file.is_encrypted else None
-    return in_agent or file.open(passphrase)
+    # The file can sign alone, so another user who impersonates the ssh-agent must not be able to stop a veto.
+    with suppress(UserFacingError):
+        if file.is_openssh and file.is_encrypted and (key := _find_in_agent(file.public.ssh_fingerprint)):
+            return key
+    return file.open(passphrase)
 
 
 def unlock_key(source: str, passphrase_file: Path | None) -> PrivateKey:

@@ -5,6 +5,7 @@ The coordinator is untrusted, so the client limits the duration and size of ever
 structure. The client does not verify signatures or log entries. The agent's replica of the log does that.
 """
 
+import re
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -59,6 +60,8 @@ MAX_FRONTIER_HASHES: Final = 64
 MAX_PROPOSALS: Final = 256
 MAX_PLACES: Final = 16
 MAX_SIDECAR_FILES: Final = 4096
+_SHORTCUT: Final = r"(?i)(\.(lnk|url|scf|pif|website|theme|(library|searchconnector)-ms)|desktop\.ini)[. ]*$"
+"""Matches the files that Windows Explorer interprets as soon as it shows their directory."""
 
 _Response = TypeVar("_Response", bound=Message)
 
@@ -286,11 +289,13 @@ def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:
 def _check_sidecar_path(path: str) -> str:
     """Validate the path of a file that an add-on generated, which must be in that add-on's directory.
 
-    Otherwise, a malicious coordinator could overwrite a bundle or an artifact on the user's computer.
+    Otherwise, a malicious coordinator could overwrite a bundle or an artifact on the user's computer. It
+    could also plant a shortcut, which makes Windows send the user's NTLM credentials to a server.
     """
     add_on, _, name = path.partition("/")
-    require(add_on in SIDECAR_DIRECTORIES, "coordinator.answer")
-    return f"{add_on}/{check_artifact_name(name)}"
+    check_artifact_name(name)
+    require(add_on in SIDECAR_DIRECTORIES and not re.search(_SHORTCUT, name), "coordinator.answer")
+    return path
 
 
 def _find_certificate(address: str, seconds: float) -> bytes | None:

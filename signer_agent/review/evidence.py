@@ -2,8 +2,10 @@
 """Collects, reads, and saves evidence: the files that a requester attaches, such as test reports."""
 
 import os
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from quorumseal.artifacts.digests import UnhashedFile, find_files
 from quorumseal.errors import FormatError, UserFacingError
@@ -15,6 +17,11 @@ from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.system.files import open_regular_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
+
+_DATA_NAME: Final = re.compile(
+    r"(?ai)[^.]*|.*\.(csv|gz|html|jpg|jsonl?|log|md|pdf|png|sarif|spdx|tar|tgz|txt|xml|ya?ml|zip)"
+)
+"""Matches the names that a file manager treats as data, and not as a program or a shortcut."""
 
 
 def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
@@ -73,11 +80,15 @@ def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
 
     The requester chose the original names. Sanitizing them prevents path traversal and hidden files such as
     ``.git``, and requiring a new directory prevents existing files from being overwritten.
+
+    An unusual extension gets the suffix ``.bin``. Windows would show ``report.pdf.lnk`` as ``report.pdf``,
+    and could send the user's NTLM credentials to the requester's server just to draw the file's icon.
     """
     try:
         os.mkdir(directory, mode=0o700)
         for number, (name, data) in enumerate(evidence.items(), start=1):
             plain_name = "".join(char if char.isalnum() or char in ".-" else "_" for char in name[-60:])
+            plain_name += "" if _DATA_NAME.fullmatch(plain_name) else ".bin"
             with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
                 file.write(data)
     except OSError as error:

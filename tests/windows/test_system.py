@@ -45,6 +45,18 @@ def test_a_missing_or_silent_ssh_agent_has_no_keys(wine: Wine) -> None:
     assert len(requests) == 1
 
 
+def test_no_library_is_loaded_from_the_current_directory(wine: Wine, tmp_path: Path) -> None:
+    (tmp_path / "planted.dll").write_bytes((wine.directory / "python/python3.dll").read_bytes())
+    script = """
+from ctypes import windll
+from os.path import abspath
+from quorumseal.cli.main import _exclude_current_directory_from_program_search
+_exclude_current_directory_from_program_search()
+print([bool(windll.kernel32.LoadLibraryW(name)) for name in ("planted.dll", abspath("planted.dll"))])
+"""
+    assert wine.run("-c", script, cwd=tmp_path) == "[False, True]\n"
+
+
 def test_files_keep_their_bytes_and_are_replaced_while_a_reader_finishes(wine: Wine, tmp_path: Path) -> None:
     script = r"""
 import threading

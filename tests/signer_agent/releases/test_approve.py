@@ -235,7 +235,7 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
     people.force(notes=RequestNotes(deadline=people.org.now + DAY, evidence=(evidence,)).to_json())
     people.run("alice", "review widget@1.0 --evidence-to saved")
     assert {path.name: path.read_bytes() for path in (people.directory / "saved").iterdir()} == {
-        "1-.git_hooks_post-merge": b"hook"
+        "1-.git_hooks_post-merge.bin": b"hook"
     }
     people.run("alice", "review widget@1.0 --evidence-to saved", exit_code=2)
 
