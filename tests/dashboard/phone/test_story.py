@@ -4,6 +4,8 @@
 import pytest
 
 from tests.dashboard.phone.firefox_phone import Phone
+from tests.harness.cluster import is_listening
+from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
@@ -17,6 +19,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{page}"\n')
     team.serve()
+    eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Add-ons start after the API does.
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
     phone.hosted = team.run("alice", f"approval-page http://{pages}").out.encode()
     assert phone.open(link) == "Welcome, pia"

@@ -9,6 +9,8 @@ import time
 import pytest
 
 from tests.dashboard.phone.firefox_phone import Phone
+from tests.harness.cluster import is_listening
+from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.inspect.releases import junit, package
 from tests.notifications.harness import MailReceiver, mail_receiver
@@ -44,6 +46,7 @@ def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(SETTINGS.format(pages=pages, page=phone.origin, port=port))
     team.serve()
+    eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Add-ons start after the API does.
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
     assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
     phone.tap("Create my passkey", "Now call")
