@@ -24,7 +24,7 @@ _INTRODUCTION: Final = """\
 
 This page describes every RPC and message of `{service}`, which is defined in
 [coordinator.proto](../../protos/{file}).
-[Use the gRPC API](../api.md) explains how to connect and authenticate.
+[Use the gRPC API](../how-to/grpc-api.md) explains how to connect and authenticate.
 """
 _Comments = Mapping[tuple[int, ...], str]
 """The comment of each element, by its path of field numbers and indexes in the file descriptor."""

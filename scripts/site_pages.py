@@ -25,7 +25,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     shown: dict[str, str] = {}
     pages = {name: _rewrite_links(name, shown) for name in names if name.endswith(".md")}
     unlisted = [name for name in pages if repr(name) not in str(config["nav"]) and "/adr/" not in name]
-    config["nav"][-1]["Reference"] += [name for name in unlisted if name.startswith("docs/")]
+    config["nav"][-3]["Reference"] += [name for name in unlisted if name.startswith("docs/")]
     kept = [file for file in files if file.src_dir != config.docs_dir]
     for name, text in (shown | pages).items():
         kept.append(File.generated(config, name, content=text, inclusion=InclusionLevel.NOT_IN_NAV))

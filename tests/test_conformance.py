@@ -25,7 +25,7 @@ PROJECT: Final = Path(__file__).parents[1]
 CONFORMANCE: Final = PROJECT / "conformance"
 CASES: Final = sorted((CONFORMANCE / "cases").iterdir())
 LOGS: Final = sorted((CONFORMANCE / "logs").iterdir())
-SPECIFICATION: Final = (PROJECT / "docs/specification.md").read_text(encoding="utf-8")
+SPECIFICATION: Final = (PROJECT / "docs/reference/specification.md").read_text(encoding="utf-8")
 RUNNER: Final = runpy.run_path(str(CONFORMANCE / "run"))
 
 

@@ -147,7 +147,9 @@ def test_the_wheel_holds_all_of_our_packages_the_shells_files_and_nothing_else(t
 
 
 def test_each_attack_of_the_threat_model_names_tests_that_exist() -> None:
-    rows = re.findall(r"(?m)^\|.*", (ROOT / "docs" / "threat-model.md").read_text().partition("\n## ")[2])
+    rows = re.findall(
+        r"(?m)^\|.*", (ROOT / "docs/explanation/threat-model.md").read_text().partition("\n## ")[2]
+    )
     named = [
         re.findall(r"`(test_\w+)`", row)
         for row in rows

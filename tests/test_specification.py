@@ -30,7 +30,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read
 from tests.harness.keys import secret
 
 PROJECT: Final = Path(__file__).parents[1]
-SPECIFICATION: Final = (PROJECT / "docs/specification.md").read_text(encoding="utf-8")
+SPECIFICATION: Final = (PROJECT / "docs/reference/specification.md").read_text(encoding="utf-8")
 CASE_NAME: Final = "V6-release-is-revoked"
 CASE: Final = PROJECT / "conformance/cases" / CASE_NAME
 BUNDLE: Final = read_file((CASE / "bundle.json").read_bytes(), Bundle)

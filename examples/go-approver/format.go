@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// The types below are the documents of docs/specification.md, section 2. An optional field has "omitzero".
+// The types below are the documents of docs/reference/specification.md, section 2. An optional field has "omitzero".
 
 type payload[T any] struct {
 	Type          string    `json:"_type"`

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Expands paths to the files that they contain, and hashes those files.
 
-The section "The command" in docs/specification.md defines which files a path includes.
+The section "The command" in docs/reference/specification.md defines which files a path includes.
 """
 
 import hashlib

@@ -2,8 +2,8 @@
 """Verifies releases for consumers, who are the people and programs that download and use them.
 
 This package implements ``quorumseal verify``, ``quorumseal trust update``, and ``quorumseal.verify()``. It
-reads files and presents results, as described under "The command" in docs/specification.md. The decision
-about whether a bundle proves a release is made by ``quorumseal.kernel``.
+reads files and presents results, as described under "The command" in docs/reference/specification.md. The
+decision about whether a bundle proves a release is made by ``quorumseal.kernel``.
 
 A verification starts in ``trust_context``, which loads the consumer's trust file and the available status
 files (signed lists of approved and revoked releases). ``verification`` then hashes the files, asks

@@ -26,16 +26,16 @@ ceremonies, policies, and outcomes on demand (``ceremony_state``, ``policy_looku
 An entry gets an index key only if it takes effect, so a forged entry in the log cannot show up in a query
 result.
 
-Each new entry must first pass the kernel's rules for witnesses (W1 to W5 in docs/specification.md). An entry
-that fails them is never stored. The kernel does not interpret entries of the type ``note``, so this package
-uses note entries for its own records: witnesses' cosignatures (``cosignatures``) and *declarations*, which
-are signed deadline extensions, reminders, break-glass reports, and key blocks (``extensions_and_reports`` and
-``key_blocks``), and publishers' confirmations (``confirmations``).
-If the log contains an invalid note entry, the replay stores that entry but ignores it.
-Separately, signed documents have a ``notes`` field that the kernel also ignores. The ``notes`` field carries
-a request's deadline and the policy settings, for example (``statement_notes`` and ``policy_settings``). If
-this version cannot read all of a ``notes`` field, it refuses to grant anything that depends on the field, but
-it still accepts rejections and key blocks.
+Each new entry must first pass the kernel's rules for witnesses (W1 to W5 in docs/reference/specification.md).
+An entry that fails them is never stored. The kernel does not interpret entries of the type ``note``, so this
+package uses note entries for its own records: witnesses' cosignatures (``cosignatures``) and *declarations*,
+which are signed deadline extensions, reminders, break-glass reports, and key blocks
+(``extensions_and_reports`` and ``key_blocks``), and publishers' confirmations (``confirmations``). If the log
+contains an invalid note entry, the replay stores that entry but ignores it. Separately, signed documents have
+a ``notes`` field that the kernel also ignores. The ``notes`` field carries a request's deadline and the
+policy settings, for example (``statement_notes`` and ``policy_settings``). If this version cannot read all of
+a ``notes`` field, it refuses to grant anything that depends on the field, but it still accepts rejections and
+key blocks.
 
 Only ``state_machine`` creates entries. A typical release passes through it in four steps:
 

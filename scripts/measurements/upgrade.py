@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Create an organization with an older commit, and upgrade it as described in docs/manuals/upgrading.md.
+"""Create an organization with an older commit, and upgrade it as described in docs/install/upgrade.md.
 
 The upgrade is killed partway through and then repeated. The test runs on SQLite, and on the PostgreSQL server
 in $QUORUMSEAL_TEST_POSTGRESQL (see scripts/with-postgresql).

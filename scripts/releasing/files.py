@@ -24,7 +24,9 @@ def run(*command: str | Path, **variables: str) -> str:
 def make_release(directory: Path, scratch: Path) -> None:
     base = choose_base()
     if missing := [program for program in ("go", "buildah") if shutil.which(program) is None]:
-        raise SystemExit(f"Building a release requires {' and '.join(missing)}. See docs/releasing.md.")
+        raise SystemExit(
+            f"Building a release requires {' and '.join(missing)}. See docs/project/releasing.md."
+        )
     version = tomllib.loads(Path("pyproject.toml").read_text())["project"]["version"]
     commit, seconds = run("git", "rev-list", "-1", "--no-commit-header", "--format=%H %ct", "HEAD").split()
     at, stem = int(seconds), f"quorumseal-{version}"

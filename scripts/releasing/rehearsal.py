@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rehearse the procedure in ``docs/releasing.md``, with the coordinator running in the newly built image."""
+"""Rehearse ``docs/project/releasing.md``, with the coordinator running in the newly built image."""
 
 import json
 import os

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/compatibility.md says what the code does."""
+"""docs/reference/compatibility.md says what the code does."""
 
 import inspect
 import json
@@ -15,7 +15,7 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.compatibility.frozen import FROZEN, soon_after
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs/compatibility.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/compatibility.md").read_text(encoding="utf-8")
 FILES = FROZEN[-1] / "consumer"
 
 

@@ -22,7 +22,7 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, subject
 from tests.harness.example_org import ExampleOrg
 
 DOCS = Path(__file__).parents[2] / "docs"
-MANUAL, EXAMPLES = DOCS / "manuals/consumer.md", DOCS / "examples"
+MANUAL, EXAMPLES = DOCS / "how-to/verify.md", DOCS / "examples"
 
 
 def compare(file: Path, made: bytes) -> None:

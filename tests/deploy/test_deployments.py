@@ -64,7 +64,9 @@ def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
     text = "".join(path.read_text() for path in (DEPLOY / "monitoring").iterdir())
     read = {re.sub("_(count|bucket)$", "", metric) for metric in re.findall(r"quorumseal_\w+", text)}
     assert read
-    assert read <= set(re.findall(r"quorumseal_\w+", (ROOT / "docs" / "manuals" / "operator.md").read_text()))
+    assert read <= set(
+        re.findall(r"quorumseal_\w+", (ROOT / "docs/reference/coordinator-settings.md").read_text())
+    )
 
 
 def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> None:

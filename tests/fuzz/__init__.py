@@ -3,7 +3,7 @@
 
 A fuzz target combines a parser with seed inputs and an oracle, which detects input that was wrongly accepted.
 ``target`` defines the interface and lists all targets, ``targets`` implements them, and
-``docs/for-reviewers.md`` describes them.
+``docs/project/security-review.md`` describes them.
 
 Random changes would break signatures before they reach the interesting code. Many inputs are therefore
 unsigned templates, called drafts, which ``attacker`` signs after the fuzzer has changed them. The ``drafts``

@@ -30,7 +30,7 @@ from tests.release_key.harness import RULES
 
 CREATE = "release-key create --product widget --trust trust.json --json"
 PLAN = write_policy_config(policy_config_of(ROOT, replace(POLICY, rules=RULES)))
-MANUAL = Path(__file__).resolve().parents[2] / "docs/manuals/release-key.md"
+MANUAL = Path(__file__).resolve().parents[2] / "docs/how-to/release-key.md"
 Run = Callable[..., CommandResult]
 
 

@@ -20,7 +20,7 @@ from tests.harness.grpc_org import now
 from tests.harness.keys import secret
 from tests.release_key.harness import IMAGE, ReleaseKeyHarness
 
-MANUAL = (Path(__file__).resolve().parents[2] / "docs/manuals/other-tools.md").read_text()
+MANUAL = (Path(__file__).resolve().parents[2] / "docs/how-to/verify-with-other-tools.md").read_text()
 FILE = "widget.tar.gz"
 SLOW = pytest.mark.slow
 

@@ -26,7 +26,7 @@ const (
 )
 
 // A DSSE envelope whose payload is an in-toto statement. The payload type is not sent, because it is always
-// "application/vnd.in-toto+json". See docs/specification.md.
+// "application/vnd.in-toto+json". See docs/reference/specification.md.
 type Envelope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The statement, as canonical JSON.

@@ -51,7 +51,7 @@ const (
 // before you rely on it. Every RPC is idempotent, so you can retry it after a timeout.
 //
 // A failed RPC returns a standard status code and a google.rpc.Status that contains one google.rpc.ErrorInfo
-// with the domain "quorumseal.dev". docs/api.md describes errors, authentication, permissions, and limits.
+// with the domain "quorumseal.dev". docs/how-to/grpc-api.md describes errors, authentication, permissions, and limits.
 //
 // Digests have the form "sha256:<64 lowercase hexadecimal digits>".
 type CoordinatorServiceClient interface {
@@ -287,7 +287,7 @@ func (c *coordinatorServiceClient) CallAddOn(ctx context.Context, in *CallAddOnR
 // before you rely on it. Every RPC is idempotent, so you can retry it after a timeout.
 //
 // A failed RPC returns a standard status code and a google.rpc.Status that contains one google.rpc.ErrorInfo
-// with the domain "quorumseal.dev". docs/api.md describes errors, authentication, permissions, and limits.
+// with the domain "quorumseal.dev". docs/how-to/grpc-api.md describes errors, authentication, permissions, and limits.
 //
 // Digests have the form "sha256:<64 lowercase hexadecimal digits>".
 type CoordinatorServiceServer interface {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Validates timestamps, digests, names, and other values (see "Values" in docs/specification.md).
+"""Validates timestamps, digests, names, and other values (see "Values" in docs/reference/specification.md).
 
 Each value has exactly one valid representation. No check depends on the Unicode version, so verifiers agree
 regardless of their age and programming language. The ``check_`` functions return their argument if it is

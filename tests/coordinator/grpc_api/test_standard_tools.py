@@ -42,7 +42,7 @@ def test_the_grpcurl_examples_in_the_documentation_work(team: ProcessOrg) -> Non
         pytest.skip("standard gRPC tools, for lack of grpcurl")
     team.create_organization().release("1.0", approvers="bob")
     page = (
-        (ROOT / "docs/api.md")
+        (ROOT / "docs/how-to/grpc-api.md")
         .read_text(encoding="utf-8")
         .replace("coordinator.acme.example:7443", team.address)
     )

@@ -13,7 +13,7 @@ from tests.harness.operator_cli import DIRECTORY, set_up
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
 ROOT = Path(__file__).parents[3]
-MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
+MANUAL = (ROOT / "docs/reference/coordinator-settings.md").read_text()
 
 
 def test_the_manual_names_every_setting_and_every_metric() -> None:

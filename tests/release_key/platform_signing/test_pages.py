@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the commands from the pages in ``docs/manuals/shipping`` against real processes."""
+"""Runs the commands from the guides ``docs/how-to/sign-*.md`` against real processes."""
 
 import re
 import shlex
@@ -15,7 +15,7 @@ from tests.release_key.platform_signing.formats import FORMATS, windows_program
 from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, open_workshop
 from tests.release_key.platform_signing.services import REGISTRY, serving
 
-PAGES = EXAMPLE.parents[1] / "manuals/shipping"
+PAGES = EXAMPLE.parents[1] / "how-to"
 BUILDS = {package_format.name: package_format.build for package_format in FORMATS}
 DEB = """mkdir -p deb/DEBIAN; printf '%s\\n' 'Package: widget' 'Version: 1.0' 'Architecture: all' \\
     'Maintainer: acme' 'Description: widget' >deb/DEBIAN/control; dpkg-deb --build deb ../dist"""
@@ -82,7 +82,7 @@ class Reader:
 
     def follow(self, page: str, *builds: str) -> None:
         """Begin with what its first sentence presumes."""
-        self.type(*commands_of("windows.md")[0][:3])
+        self.type(*commands_of("sign-windows.md")[0][:3])
         shutil.copy(EXAMPLE, self.directory)
         for lines in builds:
             self.workshop.run(lines, "build")
@@ -102,7 +102,7 @@ def reading(programs: str) -> Iterator[Reader]:
 
 
 def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_commands() -> None:
-    signing, checking = commands_of("windows.md")
+    signing, checking = commands_of("sign-windows.md")
     assert len(signing) == 7
     with reading("osslsigncode openssl") as alice:
         (alice.directory / "dist/widget.exe").write_bytes(windows_program())
@@ -115,13 +115,13 @@ def test_the_page_for_java_and_android_works() -> None:
         echo 73915482 >../pin
         softhsm2-util --init-token --free --label acme --pin 73915482 --so-pin 654321"""
     with reading("jarsigner apksigner aapt softhsm2-util") as alice:
-        alice.follow("java.md", token, BUILDS["JAR"], BUILDS["APK"])
+        alice.follow("sign-java.md", token, BUILDS["JAR"], BUILDS["APK"])
 
 
 @deep
 def test_by_the_page_for_rpm_and_deb_both_apt_and_dnf_take_the_package() -> None:
     with reading("rpmsign createrepo_c dnf apt-ftparchive gpg") as alice:
-        alice.follow("linux.md", BUILDS["RPM"], DEB)
+        alice.follow("sign-linux.md", BUILDS["RPM"], DEB)
         alice.workshop.run("""mkdir -p root/etc/apt root/var/lib/apt/lists/partial
             echo "deb [signed-by=$PWD/acme.asc] file:$PWD/signed ./" >root/etc/apt/sources.list
             echo "Dir \\"$PWD/root\\"; APT::Sandbox::User \\"$(id -un)\\";" >apt.conf
@@ -139,7 +139,7 @@ def test_the_page_for_helm_and_images_works() -> None:
         environment = alice.workshop.environment
         environment["REGISTRY"] = f"localhost:{environment['REGISTRY']}"
         alice.team.allow_registry(environment["REGISTRY"], "bob", "carol")
-        alice.follow("helm.md", BUILDS["Helm"], image)
+        alice.follow("sign-helm.md", BUILDS["Helm"], image)
         assert "notary.signature" in alice.workshop.run('notation list "$REGISTRY/widget:1.0"').out
 
 
@@ -148,4 +148,4 @@ def test_the_page_for_git_tags_works() -> None:
     clone = """git config --global user.name alice; git config --global user.email alice@acme.example
         git init ../source; git -C ../source commit --allow-empty -m first"""
     with reading("git ssh-keygen") as alice:
-        alice.follow("git.md", clone)
+        alice.follow("sign-git-tag.md", clone)

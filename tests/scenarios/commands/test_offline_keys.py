@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The procedures of docs/manuals/offline-keys.md, with a real coordinator and real commands.
+"""The procedures of docs/how-to/offline-keys.md, with a real coordinator and real commands.
 
 Alice and Bob keep their offline keys on removable drives, and Carol keeps hers on an offline computer.
 """
