@@ -83,19 +83,30 @@ class ProcessOrg:
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
         """Start ``quorumseal LINE`` on a computer, and return without waiting for the command to finish."""
-        directory = self.computer(machine)
-        own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         is_forked = self.forks and can_fork(self.environment) and options.keys() <= pipes.keys()
         process = (ForkedProcess if is_forked and not self.launcher else subprocess.Popen)(
             [*self.launcher, sys.executable, "-m", "quorumseal", *shlex.split(line)],
-            cwd=directory,
-            env={**own, "HOME": str(directory), **self.environment},
+            cwd=self.computer(machine),
+            env=self._environment_of(machine),
             text=True,
             **{**pipes, **options},
         )
         self._started.append(process)
         return process
+
+    def spawn_shell(self, machine: str, script: str, **options: Any) -> subprocess.Popen[str]:
+        """Start a shell script on a computer, with the ``quorumseal`` program on its ``PATH``."""
+        environment = self._environment_of(machine)
+        environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{environment['PATH']}"
+        command = ["sh", "-ec", script]
+        process = subprocess.Popen(command, cwd=self.computer(machine), env=environment, text=True, **options)
+        self._started.append(process)
+        return process
+
+    def _environment_of(self, machine: str) -> dict[str, str]:
+        own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
+        return {**own, "HOME": str(self.computer(machine)), **self.environment}
 
     def finish(self, process: subprocess.Popen[str], *, exit_code: int | None = 0) -> CommandResult:
         """Wait for a command, which must print no traceback and exit with ``exit_code`` (unless None)."""
