@@ -142,6 +142,7 @@ class JobRequester(Protocol):
         *,
         uploads: Mapping[bytes, str],
         download: str | None,
+        ticket: str | None,
         address: str | None,
         as_json: bool,
     ) -> None:

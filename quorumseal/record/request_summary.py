@@ -18,6 +18,7 @@ from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
+from quorumseal.rules.statement_notes import find_ticket
 from quorumseal.rules.termination import commit_cutoff, commits_at, find_end_reason
 
 
@@ -77,6 +78,8 @@ class RequestRecord(Frozen):
     machine_signer: str | None
     """The machine signer that made the request on behalf of the requester, if there was one."""
     reason: str | None
+    ticket: str | None
+    """The requester's reference to a change or incident ticket, which is untrusted text."""
     files: tuple[NamedDigest, ...]
     waivers: tuple[str, ...]
     lifted_entries: tuple[str, ...]
@@ -184,6 +187,7 @@ def record_requests(
             requester=request.on_behalf_of or request.signer,
             machine_signer=request.on_behalf_of and request.signer,
             reason=attached.reason(request),
+            ticket=find_ticket(request),
             files=tuple(
                 NamedDigest(
                     name=subject.name, digest=f"sha256:{subject.digest.sha256.hex()}", uri=subject.uri

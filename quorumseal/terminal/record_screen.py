@@ -174,7 +174,7 @@ def draw_approvals(
         screen.item(role.role.ljust(width), status, mark=_role_severity(role, request))
         for approval in role.approvals if with_reasons else ():
             if approval.comment is not None:
-                screen.add(f"Comment from {approval.signer}", indent=GAP)
+                screen.add(f"Reason given by {approval.signer}", indent=GAP)
                 screen.quote(approval.comment, indent=GAP * 2, max_lines=3)
 
 
@@ -256,6 +256,8 @@ def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
         screen.quote(name, max_lines=4 if name in images else 2)
     if len(names) > MAX_SHOWN_FILES:
         screen.add(f"and {len(names) - MAX_SHOWN_FILES:,} more (use --json to see the full list)")
+    if request.ticket is not None:
+        screen.quote(request.ticket, label="Ticket ")
 
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
@@ -303,6 +305,8 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
         screen.item(label, event_text(event))
         if event.comment is not None:
             screen.quote(event.comment, indent=" " * (len(label) + 4), max_lines=6)
+        if event.ticket is not None:
+            screen.quote(f"Ticket: {event.ticket}", indent=" " * (len(label) + 4))
 
 
 def event_text(event: TimelineEvent) -> str:

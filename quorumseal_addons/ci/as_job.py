@@ -33,6 +33,7 @@ def request_as_job(
     *,
     uploads: Mapping[bytes, str],
     download: str | None,
+    ticket: str | None,
     address: str | None,
     as_json: bool,
 ) -> None:
@@ -44,11 +45,16 @@ def request_as_job(
     product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
     params = JobRequestParams(
-        product=product, version=version, artifacts=artifacts, evidence=digests, download=download
+        product=product,
+        version=version,
+        artifacts=artifacts,
+        evidence=digests,
+        download=download,
+        ticket=ticket,
     )
     if address is not None:
         listed = [canonical_json(subject.to_json()) for subject in artifacts]
-        message = RequestReleaseForJobRequest(artifacts=listed, evidence=evidence)
+        message = RequestReleaseForJobRequest(artifacts=listed, evidence=evidence, ticket=ticket or "")
         if download is not None:
             message.download_url = download
         _send(address, params, message, uploads)
@@ -75,7 +81,7 @@ def _send(
         raise _no_token("the value that the job received is not a valid token")
     authorization = f"Job {params.product}@{params.version} {token}"
     try:
-        has_ticket = start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message, uploads)
+        may_upload = start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message, uploads)
     except CoordinatorError as error:
         if error.code != "request.open_exists":
             raise
@@ -83,7 +89,7 @@ def _send(
         command = f"quorumseal cancel {params.product}@{params.version}"
         next_step = "Cancel that request with this command, then run the job again:"
         raise UserFacingError(error.code, reason, next_step, command=command) from None
-    if uploads and not has_ticket:
+    if uploads and not may_upload:
         says = (
             "Nothing was uploaded, because this token was already used. If files are missing, rerun the job."
         )

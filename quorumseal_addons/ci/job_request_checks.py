@@ -51,6 +51,7 @@ def check_job(
         artifacts=request.artifacts,
         evidence={name: digest_of(data) for name, data in evidence.items() if name != TOKEN_FILE},
         download=notes.download,
+        ticket=notes.ticket,
     )
     push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, params, at=at)
     # Without this check, the person who pushed could approve their own release.

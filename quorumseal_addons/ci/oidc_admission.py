@@ -203,6 +203,7 @@ class OidcAdmission:
             artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),
             evidence={name: digest_of(data) for name, data in files.items()},
             download=sent.download_url or None,
+            ticket=sent.ticket or None,
         )
         with self._submit_lock:
             at = self._host.now()
@@ -266,5 +267,7 @@ def _draft_request(
         waivers=frozenset(),
         lifts=frozenset(),
         on_behalf_of=person,
-        notes=RequestNotes(deadline=deadline, download=params.download, evidence=evidence).to_json(),
+        notes=RequestNotes(
+            deadline=deadline, download=params.download, evidence=evidence, ticket=params.ticket
+        ).to_json(),
     )

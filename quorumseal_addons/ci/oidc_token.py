@@ -52,12 +52,14 @@ class JobRequestParams(Frozen):
     evidence: Mapping[str, str] = field(default_factory=dict)
     """The content digest of each evidence file by file name, excluding the token itself."""
     download: str | None = None
+    ticket: str | None = None
 
     @property
     def audience(self) -> str:
         """The ``aud`` claim that the token must have. This hash binds the token to these parameters."""
         artifacts: JsonValue = {subject.name: subject.to_json() for subject in self.artifacts}
-        data: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), self.download or ""]
+        texts = [self.download or "", *filter(None, [self.ticket])]
+        data: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), *texts]
         return f"quorumseal:ask-1:{digest_of(canonical_json(data))}"
 
 

@@ -70,7 +70,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_file_options(parser)
     add("--reapprove", action="store_true", help="approve all resumed requests and invalidated releases")
     add_request_option(parser)
-    add_consent_options(parser, reason_help="a comment for other signers and auditors")
+    add_consent_options(parser, reason_help="why you accept the warnings, or another comment")
     add_agent_options(parser)
 
 

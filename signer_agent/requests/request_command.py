@@ -19,12 +19,13 @@ from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.file_names import check_names
-from quorumseal.rules.statement_notes import request_notes, require_readable
+from quorumseal.rules.statement_notes import find_ticket, request_notes, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal.wire.artifact_transfer import MAX_FILE_BYTES
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
+from signer_agent.releases.release_history import approved_releases
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
 from signer_agent.review.approval import ApprovalOptions
@@ -110,7 +111,7 @@ def run(options: Options) -> int:
     if not options.reapprove:
         return request_release(options, Action.RELEASE, lift=options.lift, person=options.person)
     single = options.release, options.evidence, options.download, options.waive, options.lift
-    if any(single) or options.supersede or options.person or options.image:
+    if any(single) or options.supersede or options.person or options.image or options.ticket:
         reason = "--reapprove repeats each request unchanged, so it does not accept details of a release"
         raise UserFacingError("usage.arguments", reason, "Omit the release and the options that describe it.")
     from signer_agent.requests.reapproval import request_again
@@ -145,6 +146,7 @@ def request_release(
             artifacts=artifacts,
             deadline=options.deadline,
             reason=options.reason,
+            ticket=options.ticket or _find_approved_ticket(context, release),
             evidence=gather_evidence(options.evidence),
             download=download,
             supersede=options.supersede,
@@ -158,6 +160,12 @@ def request_release(
         )
 
 
+def _find_approved_ticket(context: CommandContext, release: ReleaseId) -> str | None:
+    """Return the ticket of the version's last approved release, which a ratification or reapproval keeps."""
+    approved = approved_releases(context.agent.history, release)
+    return find_ticket(approved[-1].request) if approved else None
+
+
 def _request_as_job(options: Options) -> int:
     has_more = any((
         *(options.reapprove, options.person, options.lift, options.waive, options.reason, options.deadline),
@@ -165,7 +173,8 @@ def _request_as_job(options: Options) -> int:
         *(options.source, options.out),
     ))  # fmt: skip
     if has_more or not (options.release and (options.files or options.image)):
-        reason = "A CI job needs a release and files, and can add only --evidence, --download, or --no-upload"
+        reason = "A CI job needs a release and files, and can add only --evidence, --ticket, --download, "
+        reason += "or --no-upload"
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
     files, artifacts = _collect_artifacts(options)
     check_approvable(files, None)
@@ -175,6 +184,7 @@ def _request_as_job(options: Options) -> int:
         gather_evidence(options.evidence),
         uploads=_select_uploads(options, files),
         download=options.download,
+        ticket=options.ticket,
         address=None if options.print_audience else options.as_job,
         as_json=options.json,
     )

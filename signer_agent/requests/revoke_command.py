@@ -50,6 +50,7 @@ def request_stop(options: Options, action: Action) -> int:
             artifacts=_choose_artifacts(context, options.release, with_shared=options.all_files),
             deadline=options.deadline,
             reason=options.reason,
+            ticket=options.ticket,
             supersede=options.supersede,
         )
         consent = ApprovalOptions.of(options)

@@ -5,13 +5,14 @@ This module also draws the new request for the requester to confirm, before it i
 release record.
 """
 
-from argparse import ArgumentParser
+from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import confirm
+from quorumseal.errors import FormatError
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.statements import Request
@@ -21,7 +22,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Duration
 from quorumseal.rules.image_file_split import files_in, images_in
 from quorumseal.rules.log_state import LogState
-from quorumseal.rules.statement_notes import request_notes, require_readable
+from quorumseal.rules.statement_notes import check_ticket, request_notes, require_readable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.record_screen import draw_findings
@@ -61,6 +62,7 @@ class NewRequestOptions(AgentOptions, ConsentOptions):
     """The options that ``add_request_options`` adds."""
 
     deadline: Duration | None
+    ticket: str | None
     supersede: bool
     no_approve: bool
 
@@ -68,10 +70,19 @@ class NewRequestOptions(AgentOptions, ConsentOptions):
 def add_request_options(parser: ArgumentParser, *, reason_help: str, requires_reason: bool) -> None:
     """Add the options that every command that creates a request accepts."""
     add_deadline_option(parser, "how long approvers have to respond")
+    parser.add_argument("--ticket", type=_read_ticket, metavar="ID", help="a change ticket's ID or URL")
     parser.add_argument("--supersede", action="store_true", help="replace your open request with this one")
     parser.add_argument("--no-approve", action="store_true", help="send the request without approving it")
     add_consent_options(parser, reason_help=reason_help, requires_reason=requires_reason)
     add_agent_options(parser)
+
+
+def _read_ticket(text: str) -> str | None:
+    """Validate a ticket reference. An empty value means none, so that CI can pass an unset variable."""
+    try:
+        return check_ticket(text) if text else None
+    except FormatError as error:
+        raise ArgumentTypeError(error.facts["detail"]) from None
 
 
 def can_approve_own_request(agent: Agent, request: Request) -> bool:
@@ -196,6 +207,8 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
         yield "Evidence", names_text(evidence, limit=_MAX_SHOWN_FILES)
     if notes.download is not None:
         yield "Download", visible(notes.download, limit=len(notes.download))
+    if notes.ticket is not None:
+        yield "Ticket", notes.ticket
     if request.on_behalf_of is not None:
         yield "On behalf of", request.on_behalf_of
     if notes.supersedes is not None:

@@ -128,6 +128,7 @@ def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: s
     ("changes", "why"),
     [
         ({"files": {"a.xml": b"forged"}}, "issued for other files"),
+        ({"notes": {"ticket": "CHG-1"}}, "issued for other files"),
         ({"files": {"a.xml": None}}, "issued for other files"),
         ({"files": {"b.xml": REPORT}}, "issued for other files"),
         ({"notes": {"download": "https://evil.example/"}}, "issued for other files"),

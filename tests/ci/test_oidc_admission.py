@@ -125,6 +125,7 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
         ({}, {"artifacts": [canonical_json(subject(content=b"other").to_json())]}, "aud"),
         ({}, {"evidence": {"junit.xml": b"forged"}}, "aud"),
         ({}, {"download_url": "https://elsewhere.example"}, "aud"),
+        ({}, {"ticket": "CHG-1"}, "aud"),
         ({}, {"release": "widget@1.1"}, "ref"),
         ({}, {"release": "gadget@1.0"}, "product"),
         ({"repository_id": "1"}, {}, "repository_id"),

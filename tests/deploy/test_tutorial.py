@@ -37,6 +37,7 @@ def request_command(workflow: str, version: str) -> str:
         step["run"]
         .replace("${GITHUB_REF_NAME#v}", version)
         .replace("$COORDINATOR", step["env"]["COORDINATOR"])
+        .replace("$TICKET", step["env"]["TICKET"])
     )
     words = shlex.split(line)
     return shlex.join(words[words.index("quorumseal") + 1 :])

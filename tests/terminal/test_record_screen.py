@@ -77,7 +77,7 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
 
         Approvals (1 of 2)
           ! engineering  alice (accepted 1 warning)
-            Comment from alice
+            Reason given by alice
             │ Our helper
           ○ security     waiting for you or dan
 

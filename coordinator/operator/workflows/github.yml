@@ -34,7 +34,9 @@ jobs:
       - run: >-
           pipx run --spec "quorumseal[agent] @ $SOURCE" quorumseal request
           "__PRODUCT__@${GITHUB_REF_NAME#v}" dist --as-job "$COORDINATOR"
+          --ticket "$TICKET"
         env:
           # Replace this with your copy of Quorumseal and a full commit hash.
           SOURCE: "git+https://git.acme.example/quorumseal@COMMIT"
           COORDINATOR: "__ADDRESS__"
+          TICKET: "" # Optional: the ID or URL of a change ticket.

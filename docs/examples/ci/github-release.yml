@@ -83,9 +83,11 @@ jobs:
           docker run --rm --volume "$PWD:/work:ro" --workdir /work
           --env ACTIONS_ID_TOKEN_REQUEST_URL --env ACTIONS_ID_TOKEN_REQUEST_TOKEN "$IMAGE"
           request "widget@${GITHUB_REF_NAME#v}" dist --evidence evidence --as-job "$COORDINATOR"
+          --ticket "$TICKET"
         env:
           IMAGE: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
           COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
+          TICKET: "" # Optional: the ID or URL of a change ticket.
 
   publish: # This job runs no code from the repository.
     needs: ask

@@ -24,7 +24,7 @@ const REQUEST = {
 /** The notes that this version understands. If a request has other notes, the user can reject it but not approve it. */
 const REQUEST_NOTES = optional({
   deadline: INSTANT, supersedes: optional(DIGEST), reason: optional(DIGEST), download: optional(/^[!-~]{1,2048}$/),
-  evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity),
+  evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity), ticket: optional(/^[!-~]{1,200}$/),
 })
 const DECISION_NOTES = optional({
   findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST),

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A request can name a ticket, and an approver who accepts a warning is asked why."""
+
+import pytest
+
+from quorumseal.rules.statement_notes import RequestNotes, find_ticket
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, HOUR
+from tests.signer_agent.releases.test_reapproval import revoke_dan
+
+REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
+
+
+def tickets(people: CliOrg) -> list[str | None]:
+    return [find_ticket(ceremony.request) for ceremony in people.ceremony_states()]
+
+
+def test_a_ticket_is_signed_and_shown_as_untrusted_text(people: CliOrg) -> None:
+    assert "Ticket CHG-1" in people.run("rita", f"{REQUEST} --ticket CHG-1").text
+    assert tickets(people) == ["CHG-1"]
+    assert "Ticket │ CHG-1" in people.run("alice", "review widget@1.0").text
+    assert "│ Ticket: CHG-1" in people.run("alice", "show widget@1.0").text
+
+
+@pytest.mark.parametrize("ticket", ["'CHG 1'", "x" * 201, "CHG\u202e1"])
+def test_a_ticket_cannot_contain_spaces_or_hidden_characters(people: CliOrg, ticket: str) -> None:
+    assert "without spaces" in people.refused("rita", f"{REQUEST} --ticket {ticket}", exit_code=2).text
+
+
+def test_an_empty_ticket_means_no_ticket(people: CliOrg) -> None:
+    people.run("rita", f"{REQUEST} --ticket ''")
+    assert tickets(people) == [None]
+
+
+def test_a_request_with_another_ticket_is_not_mistaken_for_a_repetition(people: CliOrg) -> None:
+    people.run("rita", f"{REQUEST} --ticket CHG-1")
+    assert "already requested" in people.run("rita", f"{REQUEST} --ticket CHG-1").text
+    people.run("rita", f"{REQUEST} --ticket CHG-2 --supersede")
+    assert tickets(people) == ["CHG-1", "CHG-2"]
+
+
+def test_a_ratification_keeps_the_ticket_and_a_revocation_has_its_own(people: CliOrg) -> None:
+    notes = RequestNotes(deadline=people.org.now + HOUR, ticket="INC-7")
+    people.org.release("1.0", "break-glass", notes=notes.to_json())
+    people.run("rita", "request widget@1.0 --yes")
+    people.run("alice", "revoke widget@1.0 --reason Broken. --ticket INC-8 --yes")
+    assert tickets(people) == ["INC-7", "INC-7", "INC-8"]
+
+
+def test_a_reapproval_keeps_the_ticket(people: CliOrg) -> None:
+    org, head = people.org, people.org.state.witness_state.head
+    org.release(by="alice dan", notes=RequestNotes(deadline=org.now + HOUR, ticket="CHG-1").to_json())
+    revoke_dan(org, head)
+    people.run("rita", "request --reapprove --yes")
+    assert tickets(people) == ["CHG-1", "CHG-1"]
+
+
+def test_an_approver_who_accepts_a_warning_must_say_why_at_a_terminal(people: CliOrg) -> None:
+    people.org.release("2.0")
+    people.run("rita", REQUEST)
+    assert people.refused("alice", "approve widget@1.0", "yes", "").code == "dialogue.declined"
+    result = people.run("alice", "approve widget@1.0", "yes", "\u202e", "It is a backport.")
+    assert "Why do you accept this warning?" in result.text
+    assert "must not contain invisible characters" in result.text
+    people.run("carol", "approve widget@1.0 --reason 'Bob confirmed it.'", "yes")
+    shown = people.run("bob", "show widget@1.0").text
+    assert "alice approved (accepted 1 warning) │ It is a backport." in shown
+    assert "carol approved (accepted 1 warning) │ Bob confirmed it." in shown
