@@ -3,8 +3,8 @@
 
 ``main`` looks up the requested command in ``command_table``, imports only that command's module, and parses
 the arguments into the module's typed ``Options`` class. If a command or an option is unknown,
-``suggestions`` looks for the name that the user meant. If the command raises an error, ``main`` displays the
-error and returns the corresponding exit code.
+``quorumseal.suggestions`` looks for the intended name. If the command raises an error, ``main`` displays
+the error and returns the corresponding exit code.
 
 The commands themselves are in the packages whose work they expose: ``quorumseal.consumer``,
 ``signer_agent``, ``coordinator.operator``, and the add-ons. They share the option groups in ``options`` and

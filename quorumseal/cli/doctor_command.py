@@ -9,9 +9,9 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.doctor_results import DiagnosticResult, DoctorChecks, failed_check, result_from_error
+from quorumseal.cli.doctor_results import DiagnosticResult, DoctorChecks, result_from_error
 from quorumseal.cli.options import HomeOption
-from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, missing_extra_error
 from quorumseal.frozen import Frozen, plain
 from quorumseal.platforms.support import check_unix
 from quorumseal.record.severity import Severity
@@ -106,7 +106,7 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     except QuorumsealError as failure:
         found.append(result_from_error(failure))
     except ModuleNotFoundError as error:
-        found.append(failed_check(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
+        found.append(result_from_error(missing_extra_error(f"{error.name} is not installed", program.name)))
     return list(dict.fromkeys(found))  # Several checks can fail for one reason, such as a missing key file.
 
 

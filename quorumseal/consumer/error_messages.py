@@ -16,9 +16,11 @@ _OUTAGE: Final = (
     "Try again later, or specify a recent status.json with --status. To verify without that server, add "
     "--offline. You might then accept a release that {organisation} has revoked."
 )
-_FULL_APPROVAL: Final = (
-    "Ask {organisation} for a fully approved bundle for this version, or use another version."
+_RATIFIED: Final = (
+    "Check whether {organisation} has published the ratified (fully approved) bundle of this version, which "
+    "has no @break-glass in its name, and download it."
 )
+_FULL_APPROVAL: Final = f"{_RATIFIED} If there is none, use another version."
 
 # Each row has an error code, a reason, and a next step. If a code has several rows, the first row whose
 # placeholders can all be filled is used. Callers provide {organisation}, and {document}, which is the file
@@ -119,8 +121,7 @@ EXPLANATIONS: Final = (
      "If you are trying out Quorumseal, add --allow-demo."),
     ("release.provisional",
      "its bundle contains only an emergency (break-glass) approval, which expires on {until}",
-     ("When {organisation} has fully approved this version, download the new bundle. "
-      "To accept the emergency approval instead, add --allow-break-glass.")),
+     f"{_RATIFIED} To accept the emergency approval instead, add --allow-break-glass."),
 )
 # fmt: on
 

@@ -51,7 +51,8 @@ threshold = {witness_threshold}
 #                     release), or hold (a temporary suspension of a release)
 #   products          The products that the rule applies to
 #   quorum            The number of approvals required from each role. A person
-#                     who has several roles counts only once.
+#                     who has several roles counts only once. For example,
+#                     {{ everyone = 2 }} means any two people, not all of them.
 #   requesters        The roles that may make a request (default: everyone)
 #   requester_counts  Whether the requester may also approve (default: false)
 #   veto              The roles in which a single rejection ends the request

@@ -25,8 +25,9 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.earlier_releases import find_unlisted_gap, list_earlier_releases
 from quorumseal.rules.policy_lookup import all_policies
-from quorumseal.rules.policy_settings import require_settings
+from quorumseal.rules.policy_settings import products_of, require_settings
 from quorumseal.rules.proposals import Proposal
+from quorumseal.suggestions import did_you_mean
 
 MAX_NAMED_RELEASES: Final = 19
 """How many of each product's retired releases a review names."""
@@ -47,7 +48,7 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
     state, history, kept = context.state, context.history, set[str]()
     for name in sorted(keep):
         if not (commits := history.find(index_keys.released(*name.split("@", 1)))):
-            raise invalid("keep_unknown", name=name)
+            raise invalid("keep_unknown", name=name, suggestion=did_you_mean(name, products_of(state.policy)))
         kept.update(stored.entry.digest for stored in commits)
     started_at = history.find(index_keys.LOGS, newest=1)[0].entry.at
     times = {digest: stored.entry.at for digest, stored in context.commits.items()}

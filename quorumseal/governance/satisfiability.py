@@ -19,6 +19,7 @@ from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.signers import MAX_SIGNERS, Signer
 from quorumseal.rules.policy_settings import EVERYONE, PUBLISHERS
+from quorumseal.suggestions import did_you_mean
 
 
 def can_reach_quorum(rule: Rule, signers: Iterable[Signer]) -> bool:
@@ -185,7 +186,8 @@ def _check_names(config: PolicyConfig) -> None:
     _check_known("settings.approval_order", config.settings.turns, roles, "role")
     for rule in config.rules:
         if unknown := {*rule.requesters, *rule.veto, *(required.role for required in rule.quorum)} - roles:
-            raise invalid("unknown_role_in_rule", rule=rule, role=min(unknown))
+            role = min(unknown)
+            raise invalid("unknown_role_in_rule", rule=rule, role=role, suggestion=did_you_mean(role, roles))
     products = {product for rule in config.rules for product in rule.products}
     source_products = [source.product for source in config.settings.sources or ()]
     _check_known("[sources]", source_products, products, "product")
@@ -201,7 +203,8 @@ def _check_names(config: PolicyConfig) -> None:
 
 def _check_known(setting: str, names: Iterable[str], known: Set[str], expected: str) -> None:
     if unknown := set(names) - known:
-        raise invalid("unknown_name", setting=setting, name=min(unknown), expected=expected)
+        name, suggestion = min(unknown), did_you_mean(min(unknown), known)
+        raise invalid("unknown_name", setting=setting, name=name, expected=expected, suggestion=suggestion)
 
 
 def _check_rule(rule: Rule, config: PolicyConfig, unable: Set[str]) -> None:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from subprocess import DEVNULL, PIPE, Popen
 from typing import Final
 
-from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingError
+from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingError, missing_extra_error
 from quorumseal.platforms.support import check_unix
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.system.files import read_bytes
@@ -106,9 +106,11 @@ class KmsKey:
     def _explain(self, error: str) -> UserFacingError:
         key, service = shell_quote(self._uri), self._uri.partition(":")[0]
         if error in ("ModuleNotFoundError", "UnsupportedLibraryError"):
-            extra = "quorumseal[kms]" if service == "hv" else f"securesystemslib[{service}]"
             reason = f"The client library for {key} is not installed"
-            return UserFacingError("usage.install", reason, f"Install {extra}.")
+            if service == "hv":
+                return missing_extra_error(reason, "agent,kms")
+            command = f"pipx inject quorumseal 'securesystemslib[{service}]'"
+            return UserFacingError("usage.install", reason, "To install it, run:", command=command)
         matches = (message for pattern, *message in _FAILURES if re.search(pattern, error))
         problem, next_step = next(matches, (f"did not sign: {visible(error)}", _DIAGNOSE))
         return UserFacingError("key.service", f"The key management service for {key} {problem}", next_step)

@@ -12,6 +12,7 @@ _DO_NOT_SIGN: Final = "Do not sign this proposal, and warn the other signers."
 _LOWER: Final = "Add a member, or lower the threshold."
 _OWN_ROLE: Final = "Give that signer its own role, and use the role only in a release rule's requesters."
 _MORE_HOLDERS: Final = "Choose other holders, or raise the threshold to {minimum}."
+_SUGGEST: Final = "{suggestion}" + _CORRECT
 _LIST_KEYS: Final = ("To list all keys and see which are blocked, run:", "policy show --keys")
 _UNBLOCK_HINT: Final = (
     ' This draft revokes all blocked keys. To keep a safe key, use "policy edit --unblock NAME".'
@@ -23,8 +24,8 @@ _UNBLOCK_HINT: Final = (
 ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     # Mistakes in policy.toml.
     "invalid_file": ("{problem:settings_error}", _CORRECT),
-    "unknown_name": ("{setting} lists {name}, but the policy has no such {expected}", _CORRECT),
-    "unknown_role_in_rule": ("The rule for {rule:request} uses the role {role}, which no one has", _CORRECT),
+    "unknown_name": ("{setting} lists {name}, but the policy has no such {expected}", _SUGGEST),
+    "unknown_role_in_rule": ("The rule for {rule:request} uses the role {role}, which no one has", _SUGGEST),
     "unknown_time_zone": ("calendar.zone is set to the unknown time zone {zone:untrusted}", _CORRECT),
     "person_and_machine": ("{name} is listed under both [people] and [machines]", _CORRECT),
     "reserved_role": ("A role cannot be named {role}, because it would be mistaken for everyone", _CORRECT),
@@ -127,7 +128,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "retirement_changes_more": ("The proposal retires releases, but also changes the policy or the releases "
         "for which a revoked key counts", _DO_NOT_SIGN),
     "keep_unknown": ("Cannot keep {name:quoted}, because the log has no such product or release",
-        "Specify PRODUCT or PRODUCT@VERSION. To list the releases, run:", "list"),
+        "{suggestion}Specify PRODUCT or PRODUCT@VERSION. To list the releases, run:", "list"),
     "nothing_to_retire": ("No release that can be retired was approved before {before:expiry}",
         "Choose a later date. To start a new log without retiring anything, run:", "policy edit --new-log"),
     "renew_first": ("Some of these releases were approved under the current policy, so they cannot be "

@@ -6,7 +6,7 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
 from quorumseal.record.request_summary import NamedDigest as NamedDigest
@@ -56,6 +56,12 @@ class Verdict(Frozen):
     critical_count: int
     """The number of critical findings."""
     warning_count: int
+
+    @property
+    def ratify_by(self) -> datetime | None:
+        """When the release expires unless it is ratified, or None if it is not a live break-glass release."""
+        is_live = self.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED)
+        return self.until if self.break_glass and is_live else None
 
 
 class PendingAction(StrEnum):
@@ -186,6 +192,7 @@ def make_record(
     main = _choose_main(requests, validities)
     ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
     verdict = _make_verdict(main, ceremony_state, validity, at)
+    requests = tuple(_with_ratification_deadline(request, verdict) for request in requests)
     timelines = (events_of(by_digest[request.digest], request.noun, attached) for request in requests)
     events = (event for timeline in timelines for event in timeline)
     evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
@@ -210,6 +217,18 @@ def make_record(
         ),
         deliveries=deliveries,
     )
+
+
+def _with_ratification_deadline(request: RequestRecord, verdict: Verdict) -> RequestRecord:
+    """Make an open release request due no later than the break-glass release that it would ratify expires.
+
+    This is done here, and not when the request is signed, so that it also covers requests from CI jobs and
+    requests that are older than the break-glass release. If the request misses this time, it stays open until
+    its signed deadline, so that a late ratification does not lose the approvals that it already has.
+    """
+    if verdict.ratify_by and request.is_open and request.action is Action.RELEASE:
+        return replace(request, deadline=min(request.deadline, verdict.ratify_by))
+    return request
 
 
 def _record_deliveries(

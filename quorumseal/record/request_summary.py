@@ -18,6 +18,7 @@ from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
+from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.rules.statement_notes import find_ticket
 from quorumseal.rules.termination import commit_cutoff, commits_at, find_end_reason
 
@@ -63,6 +64,11 @@ class RoleRecord(Frozen):
     """The people who can approve for this role now. Signers whose keys are blocked are excluded."""
 
     @property
+    def label(self) -> str:
+        """The role's name for a screen. Readers take ``everyone`` to mean that all people must approve."""
+        return "any person" if self.role == EVERYONE else self.role
+
+    @property
     def missing(self) -> int:
         """The number of approvals that this role still needs."""
         return self.threshold - len(self.approvals)
@@ -89,6 +95,7 @@ class RequestRecord(Frozen):
     ended_at: datetime | None
     """When the request ended, or None if the log does not record an ending yet."""
     deadline: datetime
+    """When approvals are due. For a ratification, this is no later than the break-glass release's expiry."""
     veto_deadline: datetime | None
     """When the veto window ends, or None if the request is not in a veto window."""
     end_reason: EndReason | None

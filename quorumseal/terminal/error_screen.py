@@ -51,15 +51,19 @@ def fact_text(name: str, fact: Fact) -> str:
 
 
 def draw_error(error: UserFacingError) -> None:
-    """Print an error and its next step to standard error, so that scripts do not mistake it for a result."""
-    screen = Screen(sys.stderr)
+    """Print an error and its next step to standard error, so that scripts do not mistake it for a result.
+
+    The error code comes last, unless it would separate the next step from its command. It then follows the
+    reason instead.
+    """
+    screen, code = Screen(sys.stderr), f" [{error.code}]"
     screen.say(
         Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.CRITICAL,
-        f"{error}.",
+        f"{error}.{code if error.command else ''}",
     )
     for warning in error.warnings:
         screen.say(Severity.WARNING, warning, indent=GAP)
-    screen.add(f"{error.next_step} [{error.code}]")
+    screen.add(error.next_step + ("" if error.command else code))
     if error.command:
         screen.command("", error.command)
 

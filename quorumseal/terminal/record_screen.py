@@ -32,7 +32,13 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import Viewer as Viewer
-from quorumseal.terminal.summary_line import awaited_text, next_commands, request_line, verdict_phrase
+from quorumseal.terminal.summary_line import (
+    awaited_text,
+    next_commands,
+    ratification_text,
+    request_line,
+    verdict_phrase,
+)
 from quorumseal.terminal.summary_line import verdict_line as verdict_line
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
@@ -111,6 +117,8 @@ def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
     """Draw a release's status, followed by the status of any other open requests for that release."""
     screen.say(*verdict_line(record, viewer))
     _draw_other_requests(screen, record, viewer)
+    if unratified := ratification_text(record):
+        screen.say(Severity.WARNING, unratified)
 
 
 def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
@@ -166,12 +174,12 @@ def draw_approvals(
     subject = "" if request.kind == "release" else f" for the {request.noun}"
     screen.line()
     screen.line(f"Approvals{subject} ({needed - request.missing} of {needed})")
-    width = max(len(role.role) for role in request.roles)
+    width = max(len(role.label) for role in request.roles)
     # A committed request once had its quorum, so an approval can be missing only if its key was revoked.
     empty = "the approver's key was revoked" if request.end_reason is EndReason.COMMITTED else "no approvals"
     for role in request.roles:
         status = "; ".join(_role_status(role, viewer)) or empty
-        screen.item(role.role.ljust(width), status, mark=_role_severity(role, request))
+        screen.item(role.label.ljust(width), status, mark=_role_severity(role, request))
         for approval in role.approvals if with_reasons else ():
             if approval.comment is not None:
                 screen.add(f"Reason given by {approval.signer}", indent=GAP)

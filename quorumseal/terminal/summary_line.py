@@ -121,6 +121,15 @@ def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) 
     return Severity.FACT, f"{name} {_ended_text(request)}."
 
 
+def ratification_text(record: ReleaseRecord) -> str | None:
+    """Return the warning that a break-glass release needs a ratification request, or None if it has one."""
+    until = record.verdict.ratify_by
+    if until is None or not any(step.action is PendingAction.RATIFY for step in record.next_steps):
+        return None
+    outlook = f"Unless the regular approvers ratify it by {time_text(until)}, it expires."
+    return f"Someone must request the ratification of {record.product} {record.version}. {outlook}"
+
+
 def _ended_text(request: RequestRecord) -> str:
     if request.is_interrupted:
         return "was interrupted by a policy change"
@@ -153,7 +162,7 @@ def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LIS
         return f"is waiting {awaited_text(pending, request.missing, viewer, limit=limit)}"
     if sum(len(role.pending_approvers) for role in roles) > limit:
         you = " (you can approve)" if viewer.name in pending else ""
-        return f"is waiting for {names_text(role.role for role in roles)}{you}"
+        return f"is waiting for {names_text(role.label for role in roles)}{you}"
     parts = (awaited_text(role.pending_approvers, role.missing, viewer) for role in roles)
     return "is waiting " + ", and ".join(parts)
 
@@ -183,14 +192,18 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             label = f"To deliver it, ask {names_text(step.signers, 'or', limit=4)} to run:"
             commands.append((label, f"quorumseal publish {release}"))
             continue
+        if step.action is PendingAction.RATIFY and step.signers and viewer.name not in step.signers:
+            label = f"To get it ratified, ask {names_text(step.signers, 'or', limit=4)} to run:"
+            commands.append((label, f"quorumseal request {release}"))
+            continue
         if _needs_others_to_stop_release(step, record, viewer):
             label = f"Call {names_text(step.signers, 'or', limit=3)} and ask them to run:"
             commands.append((label, f"quorumseal approve {release}{which}"))
             continue
         for label, subcommand, options in _commands_for(step, record, viewer):
             commands.append((label, f"quorumseal {subcommand} {release}{which}{options}{viewer.options}"))
-    if record.verdict.state is ReleaseState.APPROVED and not commands:
-        commands.append(("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
+    if record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
+        commands.insert(0, ("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
         if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
             commands.append(("To check on the delivery:", f"quorumseal show {release}{viewer.options}"))
         if record.deliveries_in(DeliveryState.REFUSED):
@@ -267,7 +280,7 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
             advice = "If the coordinator does not resume the request within a minute, rerun the CI job."
             yield f"{advice} To check:", "wait", ""
         case PendingAction.RATIFY if is_mine:
-            yield "To request the regular approvals (ratification):", "request", ""
+            yield "To request the ratification:", "request", ""
         case PendingAction.PUBLISH:
             yield "To deliver it now:", "publish", ""
         case PendingAction.REPORT if is_mine:

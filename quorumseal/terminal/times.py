@@ -24,11 +24,17 @@ def time_text(at: datetime) -> str:
 
 
 def distance_text(then: datetime, *, at: datetime) -> str:
-    """Format ``then`` relative to ``at``, rounded down: ``2 hours ago``, ``in 3 days``, or ``just now``."""
+    """Format ``then`` relative to ``at``, such as ``2 hours ago``, ``in 3 days``, or ``just now``.
+
+    Past times are rounded down. Future times are rounded to the nearest unit, so that a deadline that was set
+    three days ahead is not "in 2 days" a minute later. Below two days or two hours, the next smaller unit is
+    used, so that rounding up cannot make a close deadline look much later than it is.
+    """
     for unit, length in _UNITS:
-        if count := abs(then - at) // length:
-            amount = count_text(count, unit)
-            return f"in {amount}" if then > at else f"{amount} ago"
+        if at - then >= length:
+            return f"{count_text((at - then) // length, unit)} ago"
+        if then - at >= (length if unit == "minute" else 2 * length):
+            return f"in {count_text(round((then - at) / length), unit)}"
     return "just now"
 
 

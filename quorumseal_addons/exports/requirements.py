@@ -16,7 +16,8 @@ from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import load_key
 from quorumseal.kernel.statements import Approval
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.policy_settings import is_demo
+from quorumseal.rules.policy_settings import is_demo, products_of
+from quorumseal.suggestions import did_you_mean
 from quorumseal.terminal.formatting import names_text
 
 _RELEASE_KEY: Final = "release-key"
@@ -137,7 +138,8 @@ def _quorum(
     rule = policy.find_rule(Action.RELEASE, product)
     if rule is None:
         reason = f"The policy has no release rule for {product}"
-        raise UserFacingError("usage.arguments", reason, "Check the product name.")
+        next_step = f"{did_you_mean(product, products_of(policy))}Check the product name."
+        raise UserFacingError("usage.arguments", reason, next_step)
     roles = {requirement.role for requirement in rule.quorum}
     # A machine signer that can request a release does not count toward its quorum (C4).
     with_role = (signer for signer in policy.signers if signer.roles & roles)

@@ -14,6 +14,7 @@ from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.finding_types import MAX_FINDING_CHARS, MAX_QUOTES, Finding
 from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 
 NOT_ASSESSED: Final = Finding(
     code="not-judged", mark=Severity.UNKNOWN, says="Quorumseal does not assess whether the code is safe"
@@ -21,7 +22,7 @@ NOT_ASSESSED: Final = Finding(
 """The best possible verdict. A release is never declared safe, because an attacker can keep adjusting it
 until it causes no findings."""
 _MAX_TEXT_CHARS: Final = 2_000
-_ROOM_FOR_COUNTS: Final = 40
+_ROOM_FOR_COUNTS: Final = 60
 
 
 def critical(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
@@ -66,7 +67,7 @@ def _merge(same_code: list[Finding]) -> Finding:
     quotes = [*dict.fromkeys(quote for finding in same_text for quote in finding.quotes)]
     others = len({finding.says for finding in same_code}) - 1
     counts = f" ({MAX_QUOTES} of {len(quotes):,} shown)" if len(quotes) > MAX_QUOTES else ""
-    counts += f"; and {others:,} more of this kind" if others else ""
+    counts += f" ({count_text(others, 'similar finding')} not shown)" if others else ""
     says = worst.says[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.says
     return replace(worst, says=_clean(says), quotes=tuple(map(_clean, quotes[:MAX_QUOTES])))
 

@@ -21,7 +21,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.statement_notes import GoAhead, Unreadable
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
-from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
+from quorumseal.terminal.summary_line import Viewer, ratification_text, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.notifications.notification import (
     AUDIT,
@@ -163,13 +163,16 @@ class ReleaseEvents:
         committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
         holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)
         freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
-        if record.verdict.break_glass and (until := record.verdict.until):
+        if until := record.verdict.ratify_by:
+            # If the release expires before the next working day, the reminders cannot wait for that day.
             times = reminder_times(since, until, find_calendar(self._state))
+            times = times or reminder_times(since, until, None)
             at = newest_of(since, times, at=record.as_of)
             notice = self._status_notice(
                 "provisional",
                 f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
                 *describe_approvals(main),
+                *filter(None, [ratification_text(record)]),
                 at=at,
                 line=f"{self._name} is a break-glass release, which expires without the regular approvals",
             )

@@ -49,7 +49,9 @@ class RequestEvents:
     ) -> None:
         self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
         self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
-        self._calendar = find_calendar(state) if request.action is Action.RELEASE else None
+        # A break-glass release also expires on a weekend, so its ratification cannot wait for working hours.
+        is_routine = request.action is Action.RELEASE and record.verdict.ratify_by is None
+        self._calendar = find_calendar(state) if is_routine else None
 
     def draw(self) -> Iterator[Notification]:
         """Yield the notifications for this request.
@@ -100,7 +102,7 @@ class RequestEvents:
         role = f" for the {names_text(roles, 'or')} role" if roles else ""
         due = time_text(request.deadline)
         intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
-        if request.ratifies and self._record.verdict.break_glass and (until := self._record.verdict.until):
+        if request.action is Action.RELEASE and (until := self._record.verdict.ratify_by):
             intro += f" The emergency approval is valid only until {time_text(until)}."
         return Notification(
             kind="decide",

@@ -5,7 +5,7 @@ from datetime import datetime
 from pathlib import Path
 
 from quorumseal.consumer.verification import VerificationResult
-from quorumseal.errors import UserFacingError
+from quorumseal.errors import UserFacingError, missing_extra_error
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -20,7 +20,7 @@ def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
         from quorumseal_addons.timestamps import rfc3161
     except ModuleNotFoundError:
         reason = "The library that verifies timestamps is not installed"
-        raise UserFacingError("usage.install", reason, "Install quorumseal[timestamps].") from None
+        raise missing_extra_error(reason, "timestamps") from None
     root, directory = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.ADD_ON}"
     path = Path(verified.bundle).parent / directory / rfc3161.RESPONSE_FILE
     if not path.is_file():

@@ -93,8 +93,11 @@ class CommandContext:
             self.agent.recall(*release)
         if ceremonies := ceremonies_of(self.agent.history, *release):
             return ceremonies
+        from signer_agent.releases.suggestions import suggest_release  # Only errors need this slow import.
+
         reason, command = f"No one has requested {release}", self.command("list")
-        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
+        next_step = f"{suggest_release(self.agent, release)}To list the releases, run:"
+        raise UserFacingError("release.unknown", reason, next_step, command=command)
 
     def choose(self, release: ReleaseId, prefix: str | None, *, prefer_own: bool = False) -> CeremonyState:
         """Return the request for a release that the user means, or raise an error if that is ambiguous.

@@ -6,6 +6,8 @@ from typing import Final
 
 from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.prompts import confirm
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Duration
 from quorumseal.rules.statement_notes import Extension
@@ -17,7 +19,8 @@ from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\
 Extend the deadline of your request. The time that you specify is added to the
-current deadline.
+current deadline. A ratification cannot be extended past the time at which its
+break-glass release expires.
 
   quorumseal extend widget@1.0 --deadline 2bd"""
 
@@ -42,6 +45,12 @@ def run(options: Options) -> int:
         draft = Extension(
             signer=context.name, signed_at=now(), request=ceremony.request.digest, deadline=deadline
         )
+        until = context.record(options.release).verdict.ratify_by
+        if until and until < deadline and ceremony.request.action is Action.RELEASE:
+            reason = f"The ratification is due by {time_text(until)}, when the break-glass release expires"
+            next_step = "An extension cannot postpone that. To remind the approvers, run:"
+            command = context.command(f"remind {options.release.argument}")
+            raise UserFacingError("extension.deadline", reason, next_step, command=command)
         check_draft(context.agent, draft)
         subject, later = describe_request(ceremony.request), time_text(deadline)
         context.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony.deadline)}.")

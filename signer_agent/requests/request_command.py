@@ -26,6 +26,7 @@ from quorumseal.wire.artifact_transfer import MAX_FILE_BYTES
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.releases.release_history import approved_releases
+from signer_agent.releases.suggestions import suggest_release
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
 from signer_agent.review.approval import ApprovalOptions
@@ -249,7 +250,10 @@ def _find_earlier_request(context: CommandContext, release: ReleaseId) -> Ceremo
     if known := approved or [ceremony for ceremony in ceremonies if ceremony.request.signer == context.name]:
         return known[-1]
     reason = f"No files were specified for {release}"
-    raise UserFacingError("usage.arguments", reason, "List the files, or their directory, after the release.")
+    next_step = (
+        f"{suggest_release(context.agent, release)}List the files, or their directory, after the release."
+    )
+    raise UserFacingError("usage.arguments", reason, next_step)
 
 
 def _read_url(text: str) -> str:

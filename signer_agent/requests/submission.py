@@ -7,6 +7,7 @@ release record.
 
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator, Sequence
+from datetime import datetime
 from typing import Final
 
 from quorumseal.cli.deadline_option import add_deadline_option
@@ -20,6 +21,7 @@ from quorumseal.policy_text.formatting import quorum_text
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Duration
+from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.rules.image_file_split import files_in, images_in
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.statement_notes import check_ticket, request_notes, require_readable
@@ -33,6 +35,7 @@ from quorumseal.wire.artifact_transfer import upload_release
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId, describe_request
+from signer_agent.releases.suggestions import suggesting
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.review.approval import (
     ApprovalOptions,
@@ -109,7 +112,8 @@ def submit_request(
     earlier = find_same_request(agent, params, draft.request)
     request, subject = earlier or draft.request, describe_request(draft.request)
     if earlier is None:
-        check_draft(agent, request)
+        with suggesting(agent, params.release):
+            check_draft(agent, request)
     elif not agent.is_air_gapped and earlier.digest not in agent.state.open_ceremonies:
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
@@ -123,7 +127,8 @@ def submit_request(
         return _finish(context, params, request, f"You have already requested {subject}.")
 
     review = review_request(agent, request, files, params.evidence, directory)
-    draw_request(context.screen, request, params.reason, agent.state, review.findings)
+    ratify_by = _find_ratification_deadline(context, params)
+    draw_request(context.screen, request, params.reason, agent.state, review.findings, ratify_by=ratify_by)
     check_approvable(files, None)
     if params.uploads:
         context.screen.line()
@@ -150,6 +155,12 @@ def submit_request(
     return _finish(context, params, request, result)
 
 
+def _find_ratification_deadline(context: CommandContext, params: RequestParams) -> datetime | None:
+    """Return when the break-glass release that this request would ratify expires, if there is one."""
+    earlier = ceremonies_of(context.agent.history, *params.release) if params.action is Action.RELEASE else []
+    return context.agent.record(earlier, {}).verdict.ratify_by if earlier else None
+
+
 def _finish(context: CommandContext, params: RequestParams, request: Request, result: str) -> int:
     """Upload the files and show the result. The upload comes last, so that it cannot block a signature."""
     if params.uploads:
@@ -168,13 +179,19 @@ def send_request(agent: Agent, draft: RequestDraft) -> Request:
 
 
 def draw_request(
-    screen: Screen, request: Request, reason: str | None, state: LogState, findings: Sequence[Finding]
+    screen: Screen,
+    request: Request,
+    reason: str | None,
+    state: LogState,
+    findings: Sequence[Finding],
+    *,
+    ratify_by: datetime | None = None,
 ) -> None:
     """Draw a request's files, required approvals, deadline, and reason, followed by the local findings."""
     rule = state.policy.find_rule(request.action, request.product)
     assert rule is not None  # noqa: S101 - the caller has checked that the policy allows this request
     screen.say(Severity.WAITING, _heading(request, rule))
-    screen.facts(facts := [*_facts(request, rule, state)])
+    screen.facts(facts := [*_facts(request, rule, state, ratify_by)])
     if reason is not None:
         screen.quote(reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
     if findings:
@@ -193,7 +210,9 @@ def _heading(request: Request, rule: Rule) -> str:
     }[request.action]
 
 
-def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
+def _facts(
+    request: Request, rule: Rule, state: LogState, ratify_by: datetime | None
+) -> Iterator[tuple[str, str]]:
     notes = require_readable(request_notes(request))
     images = [shell_quote(image.address) for image in images_in(request.artifacts)]
     for label, names in (
@@ -217,7 +236,17 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-") if settings else ""
     veto = f", followed by a {window} veto window" if window and rule.veto else ""
     yield "Requires", quorum_text(rule.quorum).capitalize() + veto
-    yield "Deadline", time_text(notes.deadline)
+    if ratify_by and ratify_by < notes.deadline:
+        yield "Deadline", f"{time_text(ratify_by)}, when the break-glass release expires"
+        yield (
+            "If late",
+            f"The release is invalid until ratified. The request ends on {time_text(notes.deadline)}",
+        )
+    else:
+        yield "Deadline", time_text(notes.deadline)
     if settings:
         time_limit = duration_text(settings.report_within)
-        yield "Follow-up", f"An incident report must be submitted within {time_limit}"
+        yield (
+            "Follow-up",
+            f"Submit an incident report within {time_limit}, and get the release ratified before it expires",
+        )

@@ -51,8 +51,8 @@ class CommandResult:
 
     @property
     def code(self) -> str | None:
-        """The error code at the end of standard error, or None if the command reported no error."""
-        found = re.search(r"\[([a-z_]+\.[a-z_]+)\]\s*(quorumseal .*\s*)?\Z", self.err)
+        """The code of the error that ends standard error, or None if the command reported no error."""
+        found = re.search(r"\[([a-z_]+\.[a-z_]+)\](\n  .*)*\s*\Z", self.err)
         return found[1] if found else None
 
 

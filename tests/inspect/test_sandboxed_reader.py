@@ -372,7 +372,7 @@ def test_reading_ends_when_its_time_is_up() -> None:
 
 def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(decompression, "load_zstd", lambda: None)
-    assert "quorumseal[agent]" in read(ZSTD_DEB).incomplete
+    assert "with the agent extra" in read(ZSTD_DEB).incomplete
 
 
 def test_a_package_of_npm_is_packed_as_npm_unpacks_it() -> None:

@@ -166,7 +166,9 @@ def test_no_word_of_a_service_is_shown(
 
 @pytest.mark.slow
 def test_a_missing_library_is_named() -> None:
-    assert "Install securesystemslib[azurekms]" in error_of(source_of("azurekms://acme.example/keys/ci/1"))
+    assert "pipx inject quorumseal 'securesystemslib[azurekms]'" in error_of(
+        source_of("azurekms://acme.example/keys/ci/1")
+    )
 
 
 def test_a_child_that_reads_hostile_bytes_gets_no_login(

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests who is notified of what, and when. Working hours are Monday to Friday, 09:00 to 17:00."""
 
+import re
 from datetime import UTC, datetime
 
 import pytest
@@ -104,6 +105,19 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
         "Do not use widget 1.0: its break-glass approval expired": all_of_them,
         "Incident report overdue for the break-glass release of widget 1.0": "alice audit carol rita",
     }
+
+
+def test_approvers_are_reminded_of_a_ratification_before_the_release_expires() -> None:
+    org = NotificationHarness()
+    org.release(action="break-glass")
+    org.told(MINUTE)
+    assert "Someone must request the ratification of widget 1.0" in repr(org.message("rita"))
+    org.submit_request()
+    invitation = "Please ratify the break-glass release of widget 1.0"
+    assert invitation in org.told()
+    (due, expires) = re.findall(r"\d+ \w{3} \d{4}, [\d:]+ UTC", repr(org.message("alice")))
+    assert due == expires
+    assert f"Reminder: {invitation}" in org.told(DAY + 13 * HOUR)
 
 
 def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:

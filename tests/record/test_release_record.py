@@ -358,3 +358,18 @@ def test_signers_are_grouped_by_their_kind_of_key() -> None:
         ("hybrid software key, no touch needed", "dan"),
         ("security key, touched", "alice, bob"),
     ]
+
+
+def test_a_ratification_is_due_when_the_break_glass_release_expires_but_stays_open_afterward() -> None:
+    org = OrgWithFindings()
+    org.release("1.0", "break-glass")
+    org.wait(DAY)
+    org.submit_request()
+    before = org.record()
+    assert (
+        before.requests[-1].deadline == before.verdict.ratify_by == before.requests[0].requested_at + 3 * DAY
+    )
+    org.wait(2 * DAY)
+    after = org.record()
+    assert (after.verdict.ratify_by, after.requests[-1].is_open) == (None, True)
+    assert after.requests[-1].deadline > after.as_of

@@ -57,7 +57,7 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
     )
     last = drawn(lambda screen: draw_next_steps(screen, org.record(), CAROL))
     assert review(org, BUILT, address) + last == dedent("""\
-        ○ widget 1.0 is waiting for you or dan. The deadline is in 2 days.
+        ○ widget 1.0 is waiting for you or dan. The deadline is in 3 days.
         ✗ This request has 2 warnings. Discuss them with the requester before you
           approve.
 
@@ -238,7 +238,7 @@ def test_each_viewer_is_told_only_commands_of_their_own() -> None:
     )
     org.wait(HOUR)
     org.cosign_checkpoint()
-    assert suggested("rita", "2.0") == ["report --reason TEXT --home h", "request --home h"]
+    assert suggested("rita", "2.0") == ["fetch --home h", "report --reason TEXT --home h", "request --home h"]
 
 
 def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
@@ -250,9 +250,9 @@ def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
     records = [org.record(version) for version in ("1.0", "10.0", "2.0")]
     assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
         ! widget@1.0   still valid
-          ○ The hold on widget 1.0 is waiting for you or dan. The deadline is in 2
+          ○ The hold on widget 1.0 is waiting for you or dan. The deadline is in 3
             days.
-        ○ widget@10.0  waiting for you or dan; deadline in 2 days; 1 warning
+        ○ widget@10.0  waiting for you or dan; deadline in 3 days; 1 warning
         ✗ widget@2.0   rejected by dan
         """)
 

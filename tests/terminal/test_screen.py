@@ -81,7 +81,11 @@ def test_times_are_shown_in_utc() -> None:
         (MINUTE, "1 minute ago"),
         (DAY - MINUTE, "23 hours ago"),
         (-2 * DAY, "in 2 days"),
+        (-71 * 60 * MINUTE, "in 3 days"),
+        (-36 * 60 * MINUTE, "in 36 hours"),
+        (-90 * MINUTE, "in 90 minutes"),
+        (-MINUTE, "in 1 minute"),
     ],
 )
-def test_distances_are_rounded_down(ago: timedelta, text: str) -> None:
+def test_past_times_are_rounded_down_and_future_times_to_the_nearest_unit(ago: timedelta, text: str) -> None:
     assert distance_text(START - ago, at=START) == text

@@ -141,12 +141,9 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
     """Return a row for each open request or, if there is none, for the most urgent pending action."""
     rows = []
     for request in (request for request in record.requests if request.is_open):
-        ends = [request.veto_deadline or request.deadline]
-        if request.ratifies and record.verdict.until and record.verdict.state is not ReleaseState.WAITING:
-            ends.append(record.verdict.until)
         task = "to veto, if they object" if request.veto_deadline else ""
-        row = row_of(record, request)
-        rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=min(ends)))
+        row, until = row_of(record, request), request.veto_deadline or request.deadline
+        rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=until))
     if rows or not record.next_steps:
         return rows
     step = max(record.next_steps, key=lambda step: list(PendingAction).index(step.action))

@@ -192,7 +192,7 @@ def _verify_signature(
         from sigstore.models import Bundle
         from sigstore.verify.policy import OIDCIssuerV2
     except ImportError:
-        raise _unreadable("install quorumseal[agent,provenance]") from None
+        raise _unreadable("reinstall Quorumseal from your clone with the provenance extra") from None
     try:
         entries = [*attestation.part("verificationMaterial").parts("tlogEntries")]
         if not entries:

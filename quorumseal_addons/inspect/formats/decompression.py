@@ -149,7 +149,7 @@ def _decompressor(compression: str) -> _Decompressor:
     if compression == ".xz":
         return lzma.LZMADecompressor(lzma.FORMAT_XZ, _MAX_XZ_MEMORY)
     if (zstd := load_zstd()) is None:
-        raise UnreadableArtifactError("zstd support is not installed. Install quorumseal[agent]")
+        raise UnreadableArtifactError("zstd support is missing. Reinstall Quorumseal with the agent extra")
     limits = {zstd.DecompressionParameter.window_log_max: _MAX_ZSTD_WINDOW_BITS}
     decompressor: _Decompressor = zstd.ZstdDecompressor(options=limits)
     return decompressor

@@ -152,9 +152,7 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
         refused = team.run("bob", line, exit_code=3)
         assert refused.code == "log.behind"
-        assert refused.text.endswith(
-            "export your copy, run: [log.behind] quorumseal fetch --log log.transfer"
-        )
+        assert refused.text.endswith("export your copy, run: quorumseal fetch --log log.transfer")
     team.run("bob", "fetch --log log.transfer")
     team.copy_to("next", team.computer("bob") / "log.transfer")
     team.stop("next")

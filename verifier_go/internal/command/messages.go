@@ -5,6 +5,7 @@ package command
 const (
 	downloadAgain = "Download the file again. If the error persists, notify {organisation}."
 	report        = "Notify {organisation}, because Quorumseal does not produce files with this problem."
+	ratified      = "Check whether {organisation} has published the ratified (fully approved) bundle of this version, which has no @break-glass in its name, and download it."
 	latestStatus  = "Download {organisation}'s latest status.json, and specify it with --status."
 	orOffline     = "Download status.json from your trust file's status_url, and specify it with --status. If that server is unavailable, add --offline. You might then accept a release that {organisation} has revoked."
 	replace       = "Ask {organisation} which version replaces this one."
@@ -71,7 +72,7 @@ var messages = map[string]struct{ reason, next string }{
 	"release.revoked_key":      {"its approval depends on a key that {organisation} has revoked", "Ask {organisation} for a reapproved release."},
 	"release.revoked":          {"{organisation} has revoked it", replace},
 	"release.held":             {"{organisation} has put it on hold", "Wait for {organisation} to decide, and verify again with the latest status.json."},
-	"release.lapsed":           {"its emergency (break-glass) approval is no longer valid", "Ask {organisation} for a fully approved bundle for this version, or use another version."},
+	"release.lapsed":           {"its emergency (break-glass) approval is no longer valid", ratified + " If there is none, use another version."},
 	"release.not_post_quantum": {"your trust file requires a post-quantum proof, and this proof is not post-quantum", "Ask {organisation} for a release and a status file that are signed with hybrid keys."},
-	"release.provisional":      {"its bundle contains only an emergency (break-glass) approval", "When {organisation} has fully approved this version, download the new bundle. To accept the emergency approval instead, add --allow-break-glass."},
+	"release.provisional":      {"its bundle contains only an emergency (break-glass) approval", ratified + " To accept the emergency approval instead, add --allow-break-glass."},
 }

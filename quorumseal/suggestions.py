@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the "Did you mean" suggestion for an unknown command or option.
+"""Finds the "Did you mean" suggestion for a mistyped command, option, product, version, or role.
 
 Users tend to accept a suggestion without checking it, so a wrong suggestion is worse than none. This module
 therefore suggests only known synonyms and near-identical spellings. A synonym is never accepted as an alias.
 """
 
+import re
 from collections.abc import Collection
 from difflib import SequenceMatcher
 from typing import Final
-
-from quorumseal.cli.command_table import COMMANDS
 
 _MIN_SIMILARITY: Final = 0.8
 _SYNONYMS: Final = {
@@ -35,15 +34,24 @@ def find_suggestion(unknown: str, choices: Collection[str]) -> str | None:
     """Return the choice that the user probably meant to type instead of ``unknown``, or None."""
     if (synonym := _SYNONYMS.get(unknown)) in choices:
         return synonym
-    scores = {choice: _similarity(unknown.lstrip("-").lower(), choice.lstrip("-")) for choice in choices}
-    best = max(scores, key=scores.__getitem__)
-    return best if scores[best] >= _MIN_SIMILARITY else None
+    scores = {choice: _similarity(_normalize(unknown), _normalize(choice)) for choice in sorted(choices)}
+    best = max(scores, key=scores.__getitem__, default=None)
+    return best if best and scores[best] >= _MIN_SIMILARITY else None
 
 
-def find_command_without_group(unknown: str) -> str | None:
-    """Return the only command whose second word is ``unknown``, such as ``coordinator init`` for ``init``."""
-    matches = [name for name in COMMANDS if name.split()[1:] == [unknown]]
-    return matches[0] if len(matches) == 1 else None
+def did_you_mean(unknown: str, choices: Collection[str], *, prefix: str = "") -> str:
+    """Return a question such as ``Did you mean widget? `` to put before an error's next step, or else "".
+
+    The choices are displayed without escaping, so they must be validated names. There is no question if
+    ``unknown`` is itself a choice, because the error then has another cause.
+    """
+    meant = None if unknown in choices else find_suggestion(unknown, choices)
+    return f"Did you mean {prefix}{meant}? " if meant else ""
+
+
+def _normalize(name: str) -> str:
+    """Remove an option's dashes, and the parts of a version that people often omit, as in ``v1.0.0``."""
+    return re.sub(r"^-+|^v(?=\d)|(\.0)+$", "", name.lower())
 
 
 def _similarity(typed: str, choice: str) -> float:
@@ -52,4 +60,6 @@ def _similarity(typed: str, choice: str) -> float:
     has_prefix = longer.endswith(shorter) and len(longer) > len(shorter) + 1
     if has_prefix or typed.startswith("no-") != choice.startswith("no-"):
         return 0
-    return 1 if sorted(typed) == sorted(choice) else SequenceMatcher(None, typed, choice).ratio()
+    # Swapped letters are a typing mistake, but swapped digits, as in 1.2 and 2.1, are another version.
+    is_swapped = sorted(typed) == sorted(choice) and not typed[:1].isdigit()
+    return 1 if is_swapped else SequenceMatcher(None, typed, choice).ratio()
