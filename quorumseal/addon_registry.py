@@ -40,8 +40,8 @@ class AddOn(Frozen):
         image_readers: Worker modules that look up container images in a registry.
         hooks: The module that implements each named hook in ``quorumseal.addon_api.hooks``. Only one
             add-on may implement a given hook.
-        sidecar_directories: The suffixes of the directories that the add-on may publish next to a bundle,
-            under the name ``PRODUCT@VERSION.SUFFIX``.
+        sidecar_files: The files that the add-on may publish next to a bundle. The path ``KIND/NAME`` means
+            the file ``NAME`` in the directory ``PRODUCT@VERSION.KIND``. Agents accept no other files.
     """
 
     commands: Mapping[str, Command] = field(default_factory=dict)
@@ -53,7 +53,7 @@ class AddOn(Frozen):
     coordinator_services: tuple[str, ...] = ()
     image_readers: tuple[str, ...] = ()
     hooks: Mapping[str, str] = field(default_factory=dict)
-    sidecar_directories: tuple[str, ...] = ()
+    sidecar_files: tuple[str, ...] = ()
 
 
 # To remove an add-on, delete its directory and its entry here. `scripts/without` tests that this is enough.
@@ -75,7 +75,11 @@ ADD_ONS: Final[dict[str, AddOn]] = {
             "release key file verifier": "published_files",
             "policy receipt checker": "policy_updates",
         },
-        sidecar_directories=("signatures",),
+        sidecar_files=(
+            *(f"signatures/release-key.{suffix}" for suffix in ("asc", "pem", "ssh")),
+            *(f"signatures/SHA256SUMS{suffix}" for suffix in ("", ".asc", ".sig", ".ssh.sig")),
+            *(f"signatures/{name}" for name in ("files.sigstore.json", "images.json", "vsa.intoto.jsonl")),
+        ),
     ),
     "inspect": AddOn(
         commands={
@@ -102,18 +106,13 @@ ADD_ONS: Final[dict[str, AddOn]] = {
     "timestamps": AddOn(
         coordinator_services=("service",),
         hooks={"timestamp verifier": "verification"},
-        sidecar_directories=("timestamps",),
+        sidecar_files=("timestamps/commit.json", "timestamps/commit.tsr"),
     ),
     "exports": AddOn(
         commands={
-            "export policy": Command(
-                "policy_command", "Export a policy for tools such as Kyverno and cosign"
-            ),
-            "export approvals": Command("approvals_command", "Export approvals for cosign and OpenSSL"),
+            "export policy": Command("policy_command", "Export a policy for Kyverno, OpenShift, or podman")
         },
-        groups={"export": "Export policies and approvals for other tools"},
-        coordinator_services=("service",),
-        sidecar_directories=("approvals",),
+        groups={"export": "Export policies for other tools"},
     ),
     "monitor": AddOn(
         commands={"monitor": Command("command", "Report anything unapproved that registries serve")},
@@ -149,6 +148,5 @@ HOOK_MODULES: Final = {
     for name, add_on in ADD_ONS.items()
     for hook, module in add_on.hooks.items()
 }
-SIDECAR_DIRECTORIES: Final = tuple(
-    sorted(suffix for add_on in ADD_ONS.values() for suffix in add_on.sidecar_directories)
-)
+SIDECAR_FILES: Final = frozenset(path for add_on in ADD_ONS.values() for path in add_on.sidecar_files)
+SIDECAR_DIRECTORIES: Final = tuple(sorted({path.partition("/")[0] for path in SIDECAR_FILES}))

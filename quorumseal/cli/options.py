@@ -51,7 +51,7 @@ class AtOption:
 def add_at_option(parser: ArgumentParser) -> None:
     """Add ``--at``, which replaces the current time during verification."""
     parser.add_argument(
-        "--at", type=_read_time, metavar="TIME", help="check validity at this time instead of now"
+        "--at", type=read_rfc3339_time, metavar="TIME", help="check validity at this time instead of now"
     )
 
 
@@ -69,7 +69,8 @@ def read_name(text: str) -> str:
         raise ArgumentTypeError(f"{shell_quote(text)} is not a valid name: {allowed}") from None
 
 
-def _read_time(text: str) -> datetime:
+def read_rfc3339_time(text: str) -> datetime:
+    """Parse a command-line argument that is a time with a time zone."""
     with suppress(ValueError, OverflowError):
         if re.fullmatch(_RFC_3339, text.upper(), re.ASCII):
             return datetime.fromisoformat(text.upper()).astimezone(UTC)

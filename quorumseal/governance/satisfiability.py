@@ -157,10 +157,11 @@ def _check_jobs(config: PolicyConfig) -> None:
 
 
 def _check_release_keys(config: PolicyConfig, *, is_first_policy: bool) -> None:
-    """Check that each release key lists existing products, and that no product has two keys.
+    """Check that each release key signs one existing product, and that no product has two keys.
 
-    Tools such as GPG do not know about products. If a key could list a product that does not exist yet, the
-    approvers of that future product would silently gain the ability to get signatures from the key.
+    Tools such as GPG do not know about products. If two products shared a key, whoever can release the one
+    with the weaker rule could get a signature that passes for the other. If a key could list a product that
+    does not exist yet, the approvers of that future product would silently get signatures from the key.
     """
     if is_first_policy and config.release_keys:
         raise invalid("release_key_in_first_policy")
@@ -171,6 +172,8 @@ def _check_release_keys(config: PolicyConfig, *, is_first_policy: bool) -> None:
             raise invalid("release_key_unknown_product", product=product)
         if count > 1:
             raise invalid("duplicate_release_key", count=count, product=product)
+    if shared := [key.products for key in config.release_keys if len(key.products) > 1]:
+        raise invalid("shared_release_key", products=shared[0])
 
 
 def _check_names(config: PolicyConfig) -> None:

@@ -80,6 +80,8 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "release_key_in_first_policy": ("A release key can be added only after the organization has been created",
         "Remove [[release_key]] from the policy for now."),
     "release_key_unknown_product": ("A release key lists {product}, which has no release rule", _CORRECT),
+    "shared_release_key": ("One release key lists {products:and}, but other tools cannot tell products apart",
+        'Create a separate key for each product with "quorumseal release-key create".'),
     "duplicate_release_key": ("There are {count} release keys for {product}", "List the product only once."),
     "one_role_holds_key": ("The {count} holders in the {role} role could sign with the release key without "
         "anyone else", _MORE_HOLDERS),

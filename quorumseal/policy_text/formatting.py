@@ -55,13 +55,8 @@ def key_text(key: Key) -> str:
 
 
 def release_key_text(listed: ReleaseKey) -> str:
-    """Describe which products a release key signs, with a warning if it signs more than one."""
-    text = f"{key_text(listed.key)} signs {all_of(listed.products or ['nothing'])} for other tools."
-    warning = (
-        " Tools that verify only this key cannot tell these products apart, so whoever can release one of "
-        "them can release all of them."
-    )
-    return text + warning if len(listed.products) > 1 else text
+    """Describe which product a release key signs. An older policy may list several products."""
+    return f"{key_text(listed.key)} signs {all_of(listed.products or ['nothing'])} for other tools."
 
 
 def former_key_text(key: tuple[str, Key] | str) -> str:

@@ -5,7 +5,6 @@ The coordinator is untrusted, so the client limits the duration and size of ever
 structure. The client does not verify signatures or log entries. The agent's replica of the log does that.
 """
 
-import re
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -14,7 +13,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from quorumseal.addon_registry import SIDECAR_DIRECTORIES
+from quorumseal.addon_registry import SIDECAR_FILES
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.proofs.log.merkle import HASH_SIZE
@@ -59,9 +58,6 @@ MAX_PAGE_ENTRIES: Final = 10_000
 MAX_FRONTIER_HASHES: Final = 64
 MAX_PROPOSALS: Final = 256
 MAX_PLACES: Final = 16
-MAX_SIDECAR_FILES: Final = 4096
-_SHORTCUT: Final = r"(?i)(\.(lnk|url|scf|pif|website|theme|(library|searchconnector)-ms)|desktop\.ini)[. ]*$"
-"""Matches the files that Windows Explorer interprets as soon as it shows their directory."""
 
 _Response = TypeVar("_Response", bound=Message)
 
@@ -154,9 +150,10 @@ class GrpcTransport:
                 bundle=answer.bundle,
                 status=answer.status_file,
                 places=at_most(MAX_PLACES, answer.published_locations),
+                # Files with other names are dropped. Otherwise, a malicious coordinator could overwrite an
+                # artifact, or plant a program or a shortcut among the files that a release's owner publishes.
                 beside=tuple(
-                    (_check_sidecar_path(path), answer.sidecar_files[path])
-                    for path in at_most(MAX_SIDECAR_FILES, sorted(answer.sidecar_files))
+                    sorted(file for file in answer.sidecar_files.items() if file[0] in SIDECAR_FILES)
                 ),
                 undelivered=tuple(
                     PendingDelivery(add_on=check_name(name), trouble=answer.pending_add_ons[name])
@@ -284,18 +281,6 @@ def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:
         if certificate is not None:
             error = QuorumsealError("coordinator.other_certificate", address=address)
     raise error
-
-
-def _check_sidecar_path(path: str) -> str:
-    """Validate the path of a file that an add-on generated, which must be in that add-on's directory.
-
-    Otherwise, a malicious coordinator could overwrite a bundle or an artifact on the user's computer. It
-    could also plant a shortcut, which makes Windows send the user's NTLM credentials to a server.
-    """
-    add_on, _, name = path.partition("/")
-    check_artifact_name(name)
-    require(add_on in SIDECAR_DIRECTORIES and not re.search(_SHORTCUT, name), "coordinator.answer")
-    return path
 
 
 def _find_certificate(address: str, seconds: float) -> bytes | None:

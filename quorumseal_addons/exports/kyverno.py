@@ -1,51 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates a Kyverno ImageValidatingPolicy that requires a quorum of approvals, or the release key."""
+"""Generates a Kyverno ImageValidatingPolicy that requires a product's release key."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from textwrap import indent
 from typing import Final
 
 from quorumseal_addons.exports.requirements import SignatureRequirement, as_comment
 from quorumseal_addons.images.reference import read_reference
 
-_COUNTED_TOGETHER: Final = ("- Requests: approvals of one image from different requests are added together.",)
 _DOCKER_HUB: Final = {"docker.io": "index.docker.io"}
 """The library that Kyverno uses to parse image references has a different name for Docker Hub."""
 
 
 def write_kyverno_policy(requirement: SignatureRequirement, images: Sequence[str]) -> str:
     """Return a policy in YAML that applies to all images in the repositories that ``images`` lists."""
-    prefix = "" if requirement.by_release_key else "notes."
-    keys = {
-        f"{name}/{number}" if number else name: key
-        for name, signer_keys in requirement.keys.items()
-        for number, key in enumerate(signer_keys)
-    }
     return _POLICY.format(
-        remarks=as_comment(
-            (*requirement.remarks, *(() if requirement.by_release_key else _COUNTED_TOGETHER))
-        ),
+        remarks=as_comment(requirement.remarks),
         name=requirement.product.replace("_", "-"),
         images=" ||\n".join(map(_match, images)),
-        attestors="".join(
-            _ATTESTOR.format(name=name, key=indent(key.to_pem().decode().strip(), " " * 12))
-            for name, key in keys.items()
-        ),
-        type=requirement.image_type,
-        keys=_quoted_list(keys),
-        fields="".join(
-            _FIELD.format(name=prefix + name, value=value)
-            for name, value in requirement.signed_fields.items()
-        ),
-        validations="".join(
-            _VALIDATION.format(
-                count=group.count,
-                roles=group.roles,
-                names=_quoted_list(group.people),
-                people=", ".join(group.people),
-            )
-            for group in requirement.groups
-        ),
+        key=indent(requirement.release_key.to_pem().decode().strip(), " " * 12),
+        organisation=requirement.organisation,
+        product=requirement.product,
     )
 
 
@@ -53,10 +28,6 @@ def _match(image: str) -> str:
     reference = read_reference(image)
     host = _DOCKER_HUB.get(reference.host, reference.host)
     return _IMAGE.format(host=host, repository=reference.repository)
-
-
-def _quoted_list(names: Iterable[str]) -> str:
-    return ", ".join(f"'{name}'" for name in names)
 
 
 _POLICY: Final = """\
@@ -85,37 +56,32 @@ spec:
     - expression: >-
 {images}
   attestors:
-{attestors}  attestations:
-    - name: approval
-      intoto: {{type: "{type}"}}
-  variables:
-    - name: approvers # This has one list of approvers for each image.
-      expression: >-
-        (images.containers + images.initContainers + images.ephemeralContainers).map(image,
-          [{keys}].filter(key,
-            verifyAttestationSignatures(image, attestations.approval, [attestors[key]]) > 0 &&
-            [extractPayload(image, attestations.approval)].all(signed,
-{fields}              signed.subject.exists(it, has(it.uri) && image.endsWith('@sha256:' + it.digest.sha256))
-            )
-          ).map(key, key.split('/')[0])
-        )
-  validations:
-{validations}"""
-_IMAGE: Final = """\
-        isImage(ref) && parseImageReference(ref).registry() == '{host}' &&
-        parseImageReference(ref).repository() == '{repository}'"""
-_ATTESTOR: Final = """\
-    - name: {name}
+    - name: release-key
       cosign:
         key:
           data: |-
 {key}
         ctlog: {{insecureIgnoreTlog: true, insecureIgnoreSCT: true}}
+  attestations:
+    - name: approval
+      intoto: {{type: "https://quorumseal.dev/released-image/v1"}}
+  variables:
+    - name: approvers # This has one list for each image, which is empty unless the release key signed it.
+      expression: >-
+        (images.containers + images.initContainers + images.ephemeralContainers).map(image,
+          ['release-key'].filter(key,
+            verifyAttestationSignatures(image, attestations.approval, [attestors[key]]) > 0 &&
+            [extractPayload(image, attestations.approval)].all(signed,
+              signed.predicate.organisation == '{organisation}' &&
+              signed.predicate.product == '{product}' &&
+              signed.subject.exists(it, has(it.uri) && image.endsWith('@sha256:' + it.digest.sha256))
+            )
+          ).map(key, key.split('/')[0])
+        )
+  validations:
+    - expression: variables.approvers.all(names, ['release-key'].filter(name, name in names).size() >= 1)
+      message: "This image is not signed by the release key of {product}."
 """
-_FIELD: Final = """\
-              signed.predicate.{name} == '{value}' &&
-"""
-_VALIDATION: Final = """\
-    - expression: variables.approvers.all(names, [{names}].filter(name, name in names).size() >= {count})
-      message: "This image requires approval from {count} of {roles}. Too few of these signed: {people}"
-"""
+_IMAGE: Final = """\
+        isImage(ref) && parseImageReference(ref).registry() == '{host}' &&
+        parseImageReference(ref).repository() == '{repository}'"""

@@ -49,9 +49,6 @@ def _podman_identity(image: str, any_tag: bool, mirror_of: str | None) -> dict[s
     return {"signedIdentity": identity}
 
 
-_NO_PRODUCT: Final = "- Products: a signature that the release key made for another product is also accepted."
-
-
 def write_openshift_policy(
     requirement: SignatureRequirement,
     images: Sequence[str],
@@ -64,7 +61,7 @@ def write_openshift_policy(
     OpenShift converts these policies to podman's format on every node. ``any_tag`` and ``mirror_of`` have the
     same meaning as in ``write_podman_policy``.
     """
-    return as_comment((*requirement.remarks, _NO_PRODUCT)) + "---\n".join(
+    return as_comment(requirement.remarks) + "---\n".join(
         _OPENSHIFT_POLICY.format(
             name=requirement.product.replace("_", "-") + (f"-{number}" if number else ""),
             image=image,

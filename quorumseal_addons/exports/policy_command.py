@@ -19,7 +19,6 @@ from quorumseal.record.severity import Severity
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal_addons.exports.cosign import write_cosign_script
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.podman_openshift import (
     PODMAN_REMARKS,
@@ -30,14 +29,14 @@ from quorumseal_addons.exports.requirements import SignatureRequirement, build_r
 from quorumseal_addons.images.reference import read_reference
 
 ABOUT: Final = """\
-Generate a policy for another tool that requires the same quorum, or the
-release key. Signers can omit --trust, because their agent has the policy.
+Generate a policy with which Kyverno, OpenShift, or podman accepts only images
+that a product's release key has signed. Signers can omit --trust, because
+their agent has the policy.
 
-  quorumseal export policy kyverno widget r.acme.example/widget --to w.yaml
-  quorumseal export policy cosign widget --to approved.sh --trust trust.json"""
+  quorumseal export policy kyverno widget r.acme.example/widget --to w.yaml"""
 
-_RELEASE_KEY_TOOLS: Final = {"openshift": write_openshift_policy, "podman": write_podman_policy}
-"""The tools that cannot count a quorum, and instead check the release key and the signed image name."""
+_NAME_CHECKING_TOOLS: Final = {"openshift": write_openshift_policy, "podman": write_podman_policy}
+"""The tools that also check the image name that the release key signed."""
 
 
 class Options(AgentOptions):
@@ -47,7 +46,6 @@ class Options(AgentOptions):
     product: str
     images: list[str]
     to: str
-    release_key: bool
     any_tag: bool
     mirror_of: str | None
     trust: str | None
@@ -56,12 +54,11 @@ class Options(AgentOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("tool", choices=["cosign", "kyverno", *_RELEASE_KEY_TOOLS], metavar="TOOL", help="%(choices)s")
+    add("tool", choices=["kyverno", *_NAME_CHECKING_TOOLS], metavar="TOOL", help="%(choices)s")
     add("product", type=read_name, metavar="PRODUCT", help="the product whose releases are verified")
-    add("images", nargs="*", metavar="REPOSITORY", help="the product's image repositories (not for cosign)")
-    # Standard output is not supported: an error would leave an empty script, which accepts everything.
+    add("images", nargs="+", metavar="REPOSITORY", help="the product's image repositories")
+    # Standard output is not supported: an error would leave an empty policy, which enforces nothing.
     add("--to", required=True, metavar="FILE", help="the output file, which is replaced only on success")
-    add("--release-key", action="store_true", help="require the release key (implied for openshift, podman)")
     add("--any-tag", action="store_true", help="accept any tag, such as latest (openshift and podman only)")
     add("--mirror-of", metavar="REPOSITORY", help="the mirrored repository (openshift and podman only)")
     add("--trust", metavar="FILE", help="the organization's trust file, if you have no agent")
@@ -72,22 +69,15 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     tool, images = options.tool, [*map(_read_repository, options.images)]
-    if (tool == "cosign") == bool(images):
-        _usage_error(
-            "cosign does not take a repository" if images else f"{tool} requires at least one repository"
-        )
-    if tool not in _RELEASE_KEY_TOOLS and (options.any_tag or options.mirror_of):
+    if tool not in _NAME_CHECKING_TOOLS and (options.any_tag or options.mirror_of):
         _usage_error(f"--any-tag and --mirror-of do not apply to {tool}, which does not check image names")
     mirror_of = options.mirror_of and _read_repository(options.mirror_of)
-    organisation, policy, blocked = _read_policy(options)
-    by_release_key = options.release_key or tool in _RELEASE_KEY_TOOLS
-    requirement = build_requirement(
-        organisation, policy, options.product, blocked, by_release_key=by_release_key
-    )
-    if tool in _RELEASE_KEY_TOOLS:
-        text = _RELEASE_KEY_TOOLS[tool](requirement, images, any_tag=options.any_tag, mirror_of=mirror_of)
+    organisation, policy = _read_policy(options)
+    requirement = build_requirement(organisation, policy, options.product)
+    if tool in _NAME_CHECKING_TOOLS:
+        text = _NAME_CHECKING_TOOLS[tool](requirement, images, any_tag=options.any_tag, mirror_of=mirror_of)
     else:
-        text = write_kyverno_policy(requirement, images) if images else write_cosign_script(requirement)
+        text = write_kyverno_policy(requirement, images)
     replace_file(options.to, text.encode())
     if options.json:
         renew = format_timestamp(policy.expires)
@@ -98,13 +88,13 @@ def run(options: Options) -> int:
 
 
 def _print_result(requirement: SignatureRequirement, tool: str, path: str) -> None:
-    screen, what = Screen(sys.stdout), "release key" if requirement.by_release_key else "quorum"
-    result = f"Wrote a {tool} policy that requires the {what} of {requirement.product}: {shell_quote(path)}"
+    screen, product = Screen(sys.stdout), requirement.product
+    result = f"Wrote a {tool} policy that requires the release key of {product}: {shell_quote(path)}"
     screen.say(Severity.PROVED, result)
     screen.say(Severity.UNKNOWN, "The exported policy does not check versions or revocations.")
     for remark in PODMAN_REMARKS if tool == "podman" else ():  # A JSON file cannot contain these as comments.
         screen.say(Severity.FACT, remark)
-    screen.add("Export the policy again whenever your organization's policy changes.")
+    screen.add("Export the policy again when the release key is replaced.")
 
 
 def _read_repository(text: str) -> str:
@@ -116,20 +106,20 @@ def _read_repository(text: str) -> str:
     return str(reference)
 
 
-def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
-    """Return the organization's name, the active policy, and the IDs of the keys known to be blocked."""
+def _read_policy(options: Options) -> tuple[str, Policy]:
+    """Return the organization's name and its active policy."""
     if options.trust is None:
         if options.status is not None:
             _usage_error("--status requires --trust")
         if not hasattr(options, "home"):
             _usage_error("--trust is required because no agent is installed")
         with open_host(options) as host, host.log() as (state, _):
-            return state.root.organisation, state.policy, state.blocked
+            return state.root.organisation, state.policy
     context, at = load_trust_context(options.trust, options.status, offline=False), datetime.now(UTC)
     with explaining(organisation=context.trust.organisation, document=options.status or "status", now=at):
         if context.status is None:
             raise QuorumsealError("status.missing")
-        # An outdated policy would count the approvals of people who have left.
+        # An outdated policy could name a release key that has been stolen and replaced.
         check_fresh(context.status, context.trust, at=at)
         is_recent_enough = context.trust.oldest_policy in (None, *context.status.policy.lineage)
         require(is_recent_enough, "policy.too_old")
@@ -137,7 +127,7 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
             context.status.is_post_quantum or not context.trust.post_quantum_required,
             "release.not_post_quantum",
         )
-    return context.trust.organisation, context.status.policy, frozenset()
+    return context.trust.organisation, context.status.policy
 
 
 def _usage_error(reason: str) -> NoReturn:

@@ -7,7 +7,7 @@ configuration, and ``referrers`` reads and writes the files that a registry stor
 
 Agents, publishers, and consumers each run a different part of this package. An agent runs
 ``lookup_worker`` as a child process to resolve a tag and describe the image to an approver. A publisher
-runs ``target``, which copies an approved image from a staging repository, and attaches the bundle, the
-individual ``approvals``, and the release key's signatures. A consumer runs ``quorumseal verify --image``, for
+runs ``target``, which copies an approved image from a staging repository, and attaches the bundle and
+the release key's signatures. A consumer runs ``quorumseal verify --image``, for
 which ``verification`` downloads and verifies the attached bundle. The coordinator never contacts a registry.
 """

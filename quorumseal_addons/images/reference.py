@@ -70,3 +70,20 @@ def find_reference(image: RequestedImage) -> ImageReference | None:
     except ImageError:
         return None
     return reference if image.uri == f"{IMAGE_SCHEME}{reference}" else None
+
+
+def tag_fits(tag: str, version: str, *, allow_variant: bool = False) -> bool:
+    """Return whether a tag promises no version, this version, or a leading part of this version.
+
+    For version 1.0.3, the tags ``latest`` and ``v1.0`` fit. The check prevents an attacker from serving an
+    old release under a newer version's tag.
+
+    Args:
+        allow_variant: Also accept a suffix, as in ``1.0.3-alpine``. A verifier must not, because ``1.0.3-2``
+            can be a later release.
+    """
+    tag, version = tag.removeprefix("v"), version.removeprefix("v")
+    spellings = (version, version.replace("+", "_"))  # An image tag cannot contain "+".
+    if allow_variant and tag.startswith(tuple(f"{own}-" for own in spellings)):
+        return True
+    return not re.search(r"\d", tag) or any(f"{own}.".startswith(f"{tag}.") for own in spellings)

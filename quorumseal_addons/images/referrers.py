@@ -211,29 +211,17 @@ def _json(fields: Mapping[str, Any]) -> bytes:
 
 
 def add_signature(
-    repository: Repository,
-    image: str,
-    kind: str,
-    payload: bytes,
-    annotations: Mapping[str, str],
-    *,
-    suffix: str = "sig",
+    repository: Repository, image: str, kind: str, payload: bytes, annotations: Mapping[str, str]
 ) -> None:
-    """Store a signature where cosign 2 and podman look for it: in a layer under the tag ``sha256-HEX.sig``.
-
-    For an attestation, pass ``att`` as the ``suffix`` of the tag.
-    """
+    """Store a signature where cosign 2 and podman look for it: in a layer under ``sha256-HEX.sig``."""
     layer = {**_push_blob(repository, payload, kind), "annotations": dict(annotations)}
-    _update_tag(
-        repository, f"{_tag(image)}.{suffix}", "layers", partial(_signed_manifest, repository), add=layer
-    )
+    _update_tag(repository, f"{_tag(image)}.sig", "layers", partial(_signed_manifest, repository), add=layer)
 
 
 def remove_signatures(repository: Repository, image: str, annotations: Mapping[str, str]) -> None:
-    """Remove the signatures and attestations that ``add_signature`` stored with these annotations."""
-    for suffix in ("sig", "att"):
-        write = partial(_signed_manifest, repository)
-        _update_tag(repository, f"{_tag(image)}.{suffix}", "layers", write, remove=annotations)
+    """Remove the signatures that ``add_signature`` stored with these annotations."""
+    write = partial(_signed_manifest, repository)
+    _update_tag(repository, f"{_tag(image)}.sig", "layers", write, remove=annotations)
 
 
 def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> FetchedManifest:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal-target image``, with which a publisher delivers or withdraws a container image.
 
-A delivery copies the approved image from the target's staging repository, attaches the bundle, the approvals,
-and the release key's signatures, and sets the tags last. Every step is idempotent.
+A delivery copies the approved image from the target's staging repository, attaches the bundle and the release
+key's signatures, and sets the tags last. Every step is idempotent.
 
 CI can write to the staging repository, so an attacker controls its tags, attachments, and other images. This
 module reads from there only by digest, starting with the approved digest, and checks each manifest and blob
@@ -28,20 +28,18 @@ from quorumseal.consumer.bundle_discovery import SUFFIX
 from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.ceremony import Ceremony
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
-from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import read_trust
-from quorumseal.kernel.verifier import Bundle, VerificationInput, VerifiedRelease, verify
+from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.image_file_split import IMAGE_SCHEME, RequestedImage, digest_text
 from quorumseal.rules.policy_settings import published_images, require_settings
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.error_screen import draw_error
 from quorumseal_addons.images import referrers
-from quorumseal_addons.images.approvals import approvals_of
 from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import Allowlist, FetchedManifest, Repository
@@ -52,11 +50,8 @@ MAX_DELIVERY_SECONDS: Final = 1500.0
 REFUSED: Final = 65
 """The exit code that tells the publisher that nothing changed, and that a retry cannot help."""
 _SIMPLE: Final = "application/vnd.dev.cosign.simplesigning.v1+json"
-_ENVELOPE: Final = "application/vnd.dsse.envelope.v1+json"
 _SIGNATURE: Final = "dev.cosignproject.cosign/signature"
 _CONTENT: Final = {"dev.sigstore.bundle.content": "dsse-envelope"}
-_ATTESTATION: Final = {"predicateType": Approval.TYPE, _SIGNATURE: ""}
-"""cosign 2 skips a layer that has no signature annotation, so the annotation is present but empty."""
 Connect: TypeAlias = Callable[[str, bool], Repository]
 """Returns a client for the repository with this address. The flag says whether the client may write."""
 
@@ -64,7 +59,7 @@ Connect: TypeAlias = Callable[[str, bool], Repository]
 def deliver(connect: Connect, address: str) -> None:
     """Copy the release's image to the repository ``address``, attach its proofs, and tag it.
 
-    A break-glass release gets only its bundle, because other tools treat an approval as permanent.
+    A break-glass release gets only its bundle, because other tools treat a signature as permanent.
     """
     bundle, trust = _read("QUORUMSEAL_BUNDLE"), read_trust(_read("QUORUMSEAL_TRUST"))
     inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=True)
@@ -81,11 +76,6 @@ def deliver(connect: Connect, address: str) -> None:
     attach = partial(referrers.push_attachment, repository, image.digest)
     add_signature = partial(referrers.add_signature, repository)
     attach(BUNDLE_TYPE, bundle, annotations=marker)
-    for approval in approvals_of(ceremony, read_file(bundle, Bundle).entries):
-        if is_permanent and approval.key.is_plain:
-            attach(BUNDLE, approval.bundle, annotations=_CONTENT | marker)
-            envelope = canonical_json(approval.envelope.to_json())
-            add_signature(image.digest, _ENVELOPE, envelope, _ATTESTATION | marker, suffix="att")
     for signatures in signed:
         attach(BUNDLE, signatures.text("bundle").encode(), annotations=_CONTENT | marker)
         for simple in signatures.objects("signatures"):
@@ -116,7 +106,7 @@ def withdraw(connect: Connect, address: str) -> None:
                 failures.append(failure)
     if failures:
         raise failures[0]
-    sys.stdout.write(f"Withdrew the release's bundle, approvals, and signatures from {repository}.\n")
+    sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
 
 
 def _marker(product: str, version: str) -> dict[str, str]:

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal verify --image``, which verifies an image with the bundle in its registry."""
 
-import re
 from collections.abc import Iterable
 from typing import Final
 
@@ -19,7 +18,7 @@ from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, ver
 from quorumseal.rules.image_file_split import RequestedImage, digest_text
 from quorumseal.rules.policy_settings import published_images
 from quorumseal.system.files import read_bytes
-from quorumseal_addons.images.reference import ImageReference, find_reference, read_reference
+from quorumseal_addons.images.reference import ImageReference, find_reference, read_reference, tag_fits
 from quorumseal_addons.images.referrers import fetch_attachments
 from quorumseal_addons.images.registry import Repository
 
@@ -116,7 +115,8 @@ def _match(
     for image, approved in (*best_matches, *images):
         for artifact in (subject for subject in image.subjects if digest_text(subject) == digest):
             is_best_match = is_unambiguous and (image, approved) in best_matches
-            is_consistent = is_best_match and _is_consistent_tag(requested.tag, approved.tag, request.version)
+            has_right_tag = requested.tag == approved.tag or tag_fits(requested.tag, request.version)
+            is_consistent = is_best_match and has_right_tag
             require(renamed or is_consistent, "artifact.renamed", release=release, name=image.address)
             return image, artifact
     raise QuorumsealError("artifact.other", release=release)
@@ -135,15 +135,3 @@ def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bo
     is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
     is_same_repository = requested.repository_address == approved.repository_address
     return is_same_repository, len(approved.repository) * is_suffix, requested.tag == approved.tag
-
-
-def _is_consistent_tag(tag: str, approved_tag: str, version: str) -> bool:
-    """Return whether a tag is consistent with the release's version.
-
-    For version 1.0.3, the tags ``1.0`` and ``release-1.0`` are consistent. A tag without digits, such as
-    ``latest``, is consistent with every version.
-    """
-    if tag == approved_tag or not re.search("[0-9]", tag):
-        return True
-    tag_version, release_version = (re.sub("^[^0-9]*", "", text) for text in (tag, version))
-    return f"{release_version}.".startswith(f"{tag_version}.")

@@ -22,6 +22,7 @@ from quorumseal.rules.receipts import published_targets
 from quorumseal.rules.release_validity import Validity
 from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from quorumseal_addons.images.reference import tag_fits
 from quorumseal_addons.monitor.approvals import Release
 from quorumseal_addons.monitor.items import Item, Listing, Location
 from quorumseal_addons.monitor.ledger import Sighting, Sightings
@@ -92,14 +93,6 @@ class Finding(Frozen, kw_only=False):
 def cannot_tell(text: str) -> Finding:
     """Return a finding that makes the check incomplete."""
     return Finding(Severity.UNKNOWN, text)
-
-
-def tag_fits(tag: str, version: str) -> bool:
-    """Return whether a tag promises no version, this version, a variant of it, or a leading part of it."""
-    tag, version = tag.removeprefix("v"), version.removeprefix("v")
-    spellings = (version, version.replace("+", "_"))  # An image tag cannot contain "+".
-    is_match = (f"{own}.".startswith(f"{tag}.") or tag.startswith(f"{own}-") for own in spellings)
-    return not re.search(r"\d", tag) or any(is_match)
 
 
 class Judge:
@@ -179,7 +172,8 @@ class Judge:
             return item.version == release.version
         if self.location.kind in ("pypi", "crates"):
             return has_name
-        return tag_fits(item.version, release.version) and (has_name or self.location.kind != "github")
+        fits = tag_fits(item.version, release.version, allow_variant=True)
+        return fits and (has_name or self.location.kind != "github")
 
     def _is_bad_under_another_name(self, item: Item, bound: Sequence[Release]) -> bool:
         """Return whether the same version is listed as bad, so that an attacker cannot just tag it again.

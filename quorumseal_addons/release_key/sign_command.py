@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.options import CommandOptions
+from quorumseal.cli.options import CommandOptions, read_rfc3339_time
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.keys.key_loader import resolve_source, unlock_key
@@ -38,12 +38,12 @@ coordinator also uses this command to deliver each new policy.
 
 With --script, your script adds a platform signature to each approved file or
 image, for example with jsign or rpmsign. In this mode, the caller cannot
-introduce a new root of trust or policy, and standard input and standard output
-are tar archives:
+introduce a new root of trust or policy, and releases that were requested
+before --since are refused. Standard input and output are tar archives:
 
   COPYFILE_DISABLE=1 tar -cf - widget@1.0.quorumseal.json status.json \\
-    -C dist . | quorumseal release-key sign DIR --script ./sign |
-    tar -xf - -C signed"""
+    -C dist . | quorumseal release-key sign DIR --script ./sign \\
+    --since 2027-01-04T09:00:00Z | tar -xf - -C signed"""
 
 _ERROR_REASONS: Final = {
     "root.not_pinned": "the release belongs to a different organization",
@@ -56,6 +56,7 @@ _ERROR_REASONS: Final = {
     "release.held": "the release is on hold",
     "release.revoked_key": "the release depends on a revoked key",
     "release.provisional": "the release has only an emergency (break-glass) approval",
+    "sign.too_old": "the release was requested before platform signing was set up (--since)",
     "quorum.short": "a required approval is missing",
     "sign.image": "an image reference contains characters that are unsafe to pass to a script",
     "request.name_character": "a file name contains characters that could be interpreted as a command",
@@ -75,12 +76,14 @@ class Options(CommandOptions, ReleaseKeyOptions):
 
     directory: Path
     script: Path | None
+    since: datetime | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("directory", type=Path, metavar="DIR", help="the directory that release-key create set up")
     add("--script", type=Path, metavar="SCRIPT", help="a script that signs one file or image per run")
+    add("--since", type=read_rfc3339_time, metavar="TIME", help="when SCRIPT was set up (required with it)")
     add_key_options(parser)
 
 
@@ -106,9 +109,13 @@ def run(options: Options) -> int:
     if options.script is None:
         sys.stdout.write(write_file(_answer_coordinator(options.directory, unlock)).decode() + "\n")
         return ExitCode.DONE
+    if options.since is None:
+        reason = "--script requires --since, so that releases from before the script existed are not signed"
+        next_step = f"Add the time when you set up the script, such as --since {datetime.now(UTC):%FT%TZ}."
+        raise UserFacingError("usage.arguments", reason, next_step)
     key = unlock()
     with _explaining("If the release is valid, fetch it again, and send its bundle, status.json, and files."):
-        _sign_with_script(options.script, options.directory, key)
+        _sign_with_script(options.script, options.since, options.directory, key)
     return ExitCode.DONE
 
 
@@ -139,16 +146,18 @@ def _explaining(next_step: str) -> Iterator[None]:
         reason = f"Nothing was signed: {_ERROR_REASONS.get(error.code, 'the input failed verification')}"
         if error.code == POLICY_NOT_RECEIVED:
             next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor", and then try again.'
+        if error.code == "sign.too_old":
+            next_step = "Release the same files again as a new version."
         raise UserFacingError(error.code, reason, next_step) from None
 
 
-def _sign_with_script(script: Path, directory: Path, key: PrivateKey) -> None:
+def _sign_with_script(script: Path, since: datetime, directory: Path, key: PrivateKey) -> None:
     if sys.stdin.isatty() or sys.stdout.isatty():
         reason = "With --script, standard input and standard output must be tar archives, not a terminal"
         next_step = 'For an example, run "quorumseal release-key sign --help".'
         raise UserFacingError("usage.arguments", reason, next_step)
     request, shipped, images = sign_platform_files(
-        sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC)
+        sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC), since=since
     )
     screen, approved = Screen(sys.stderr), set(request.artifacts)
     screen.say(Severity.FACT, f"Verified {request.product} {request.version}, and ran the signing script.")

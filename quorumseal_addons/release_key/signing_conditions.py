@@ -34,13 +34,18 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
     The caller must already have verified that the release is valid. The approvals are counted again under the
     newest policy, because a malicious coordinator could backdate approvals from signers who were removed.
     Break-glass releases and demo releases are never signed.
+
+    A key that the policy lists for several products signs nothing. Other tools cannot tell products apart, so
+    the product with the weakest rule could get signatures for the file names and images of all the others.
     """
     request = ceremony.request
     release = f"{request.product} {request.version}"
-    listings = (listed for listed in newest.release_keys if listed.key == Key.of(key))
-    if not any(request.product in listed.products for listed in listings):
-        reason = f"The policy does not allow the key {key.fingerprint} to sign {request.product}"
-        next_step = "To see the release keys in the policy, run:"
+    products = {
+        name for listed in newest.release_keys if listed.key == Key.of(key) for name in listed.products
+    }
+    if products != {request.product}:
+        reason = f"The policy does not assign the key {key.fingerprint} to {request.product} alone"
+        next_step = "Each product needs its own release key. To see the keys in the policy, run:"
         raise UserFacingError("release_key.product", reason, next_step, command="quorumseal policy show")
     if request.action is not Action.RELEASE:
         reason = f"{release} is not fully approved, and a release key's signature never expires"

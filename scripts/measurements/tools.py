@@ -36,10 +36,7 @@ from tests.images.small_image import described, small_image
 _RELEASED: Final = "released"
 _EXPORTS: Final = """
 export="quorumseal export policy" from="--trust trust.json --status status.json"
-$export cosign widget $from --to $OWN/approved.sh
-$export cosign widget $from --release-key --to $OWN/signed.sh
-$export kyverno widget $REPOSITORY $from --to $OWN/approved.yaml
-$export kyverno widget $REPOSITORY $from --release-key --to $OWN/signed.yaml
+$export kyverno widget $REPOSITORY $from --to $OWN/signed.yaml
 $export podman widget $REPOSITORY $from --to $OWN/policy.json
 cp trust.json $OWN
 mkdir -p ~/.config/containers/registries.d
@@ -152,7 +149,7 @@ def _create_organization(stack: ExitStack, directory: Path, host: str) -> Proces
     team.copy_to("keeper", team.computer("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
     _, settings, policy, *_ = (part.splitlines() for part in shown.split("\n\n"))
-    tables = ["", *settings[-2:], "[exports]", "approvals = true"]
+    tables = ["", *settings[-2:]]
     team.stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
         file.write("\n".join(tables))
@@ -166,16 +163,12 @@ def _create_organization(stack: ExitStack, directory: Path, host: str) -> Proces
 
 
 def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Path) -> list[Offer]:
-    """Return the real release and three forgeries: a missing approval, another file, and other keys."""
+    """Return the real release and three forgeries: a withdrawn release, another file, and other keys."""
     # Both organizations set the tag 1.0, so the real release comes second.
     forged = _release(mallory, "1.0", _push(host, "mallory", directory / "another key"))
     right = _release(acme, "1.0", _push(host, "1.0", directory / _RELEASED))
-    short = _release(acme, "1.1", _push(host, "1.1", directory / "one approval missing"))
+    short = _release(acme, "1.1", _push(host, "1.1", directory / "withdrawn"))
     _run_target(short, "1.1", "--withdraw")
-    approvals = short.directory / "widget@1.1.approvals"
-    (approvals / "carol.sigstore.json").unlink()
-    for path in approvals.glob("*.sigstore.json"):
-        referrers.push_attachment(short.repository, short.digest, BUNDLE, path.read_bytes())
     other = _push(host, "other", directory / "another file")
     for offer in (short, other):
         shutil.copytree(
@@ -184,8 +177,6 @@ def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Pa
         for kind in (BUNDLE, BUNDLE_TYPE):
             for data in referrers.fetch_attachments(right.repository, right.digest, kind):
                 referrers.push_attachment(offer.repository, offer.digest, kind, data)
-    shutil.rmtree(short.directory / "widget@1.0.approvals")
-    approvals.rename(short.directory / "widget@1.0.approvals")
     return [right, short, other, forged]
 
 

@@ -28,9 +28,7 @@ import quorumseal_addons.dashboard.phone.invitation
 import quorumseal_addons.dashboard.phone.page_command
 import quorumseal_addons.dashboard.phone.page_integrity
 import quorumseal_addons.dashboard.service
-import quorumseal_addons.exports.approvals_command
 import quorumseal_addons.exports.policy_command
-import quorumseal_addons.exports.service
 import quorumseal_addons.images.lookup_worker
 import quorumseal_addons.images.verification
 import quorumseal_addons.inspect.compare_command
@@ -137,7 +135,6 @@ def test_every_service_accepts_the_host_that_runs_it() -> None:
         quorumseal_addons.dashboard.service,
         quorumseal_addons.ci.oidc_admission,
         quorumseal_addons.timestamps.service,
-        quorumseal_addons.exports.service,
     ]
     assert names(in_agent) == set(addon_registry.AGENT_SERVICES)
     assert names(in_coordinator) == set(addon_registry.COORDINATOR_SERVICES)
@@ -201,7 +198,6 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(quorumseal_addons.inspect.compare_command),
         command(quorumseal_addons.dashboard.phone.page_command),
         command(quorumseal_addons.exports.policy_command),
-        command(quorumseal_addons.exports.approvals_command),
         command(quorumseal_addons.monitor.command),
         command(quorumseal_addons.audit.query_command),
         command(quorumseal_addons.audit.check_command),

@@ -14,7 +14,7 @@ from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.addon_api.export_progress import DeliveryRecord, store_delivered
 from quorumseal.addon_api.release_exporters import ReleaseExporter
 from quorumseal.artifacts.sidecars import write_sidecars
-from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
@@ -42,7 +42,7 @@ class Site:
         )
 
     def _make(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
-        files = {"linux/SUMS.sig": self.key.encode()}
+        files = {"SHA256SUMS.sig": self.key.encode()}
         if ceremony_state.release in self.failing:
             self.host.put_beside(
                 "signatures", ceremony_state.release, files
@@ -88,7 +88,7 @@ def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_co
     site.work()
     assert site.directories() == {"widget@1.0.signatures", "widget@2.0.signatures"}
     published = site.served.link("dan").get_published(first.digest)
-    assert published.beside == (("signatures/linux/SUMS.sig", b"first"),)
+    assert published.beside == (("signatures/SHA256SUMS.sig", b"first"),)
 
     site.revoke("1.0", first)
     assert site.host.published(first.digest).beside == ()  # The exporter has not run yet.
@@ -117,7 +117,7 @@ def test_what_failed_is_made_again_and_so_is_what_another_key_must_sign(site: Si
     site.work()
     site.failing, site.key = set(), "second"
     site.work()
-    assert (site.web / "widget@1.0.signatures" / "linux" / "SUMS.sig").read_text() == "second"
+    assert (site.web / "widget@1.0.signatures" / "SHA256SUMS.sig").read_text() == "second"
 
 
 def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
@@ -184,5 +184,4 @@ def test_a_coordinator_names_no_file_outside_the_directories_of_add_ons(
 ) -> None:
     asked = site.release("1.0")
     monkeypatch.setattr("coordinator.publication.addon_store.read_add_on_files", lambda *_: {path: b""})
-    with pytest.raises(QuorumsealError, match=r"coordinator\.answer"):
-        site.served.link("dan").get_published(asked.digest)
+    assert site.served.link("dan").get_published(asked.digest).beside == ()

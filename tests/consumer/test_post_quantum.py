@@ -136,15 +136,12 @@ def test_a_second_signature_of_the_wrong_length_is_named(hybrid: ConsumerDir) ->
     assert "ML-DSA-44" in hybrid.verify().text
 
 
-@pytest.mark.parametrize(
-    "command", ["export policy cosign widget --to out.sh", f"export approvals {BUNDLE} --to out"]
-)
 def test_exports_refuse_a_classical_organization(
-    downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch, command: str
+    downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    command = "export policy kyverno widget registry.acme.example/widget --to out.yaml"
     clock = SimpleNamespace(now=lambda _: downloads.acme.now)
-    for module in ("policy_command", "approvals_command"):
-        monkeypatch.setattr(f"quorumseal_addons.exports.{module}.datetime", clock)
+    monkeypatch.setattr("quorumseal_addons.exports.policy_command.datetime", clock)
     downloads.put("status.json", downloads.acme.status())
     downloads.trust(post_quantum_required=True)
     ran = run(downloads.directory, *f"{command} --trust trust.json --status status.json --json".split())

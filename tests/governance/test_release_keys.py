@@ -51,11 +51,19 @@ def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str)
     )
 
 
-def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
-    old, new = (replace(POLICY, release_keys=listing(products=text)) for text in ("widget", "widget toy"))
+def test_two_products_cannot_share_a_release_key() -> None:
+    rules = tuple(replace(rule, products=names("widget toy")) for rule in POLICY.rules)
+    shared = policy_config_of(ROOT, replace(POLICY, rules=rules, release_keys=listing(products="widget toy")))
+    error = error_of(lambda: check_policy_config(shared, is_first_policy=False))
+    assert "One release key lists toy and widget" in error
+    separate = replace(shared, release_keys=(*listing(), *listing("other", "toy")))
+    check_policy_config(separate, is_first_policy=False)
+
+
+def test_moving_a_key_to_another_product_is_shown_as_weakening() -> None:
+    old, new = (replace(POLICY, release_keys=listing(products=text)) for text in ("widget", "toy"))
     [shown] = compare_policies(ROOT, old, ROOT, new)
     assert shown.weakens
-    assert "whoever can release one of them can release all of them" in change_text(shown)
     assert "(previously widget)" in change_text(shown)
 
 

@@ -62,14 +62,21 @@ class Publisher:
         self.error = " ".join(self._capsys.readouterr().err.split())
         return code
 
-    def sign(self, request: Request, label: str = "release") -> bytes:
-        """Write a key's signatures of a request to the place where the command looks for those of 1.0."""
+    def signed_release(self, version: str = "1.0") -> Request:
+        """Approve an image, and provide the release key's signatures of it."""
+        if not self.site.org.state.policy.release_keys:
+            self.site.change_policy(release_keys=listing())
+        self.sign(request := self.release(version), version=version)
+        return request
+
+    def sign(self, request: Request, label: str = "release", version: str = "1.0") -> bytes:
+        """Write a key's signatures of a request to where the command looks for those of ``version``."""
         key, policy = secret(label), self.site.org.ceremony_state_of(request).policy
         signatures = {
             message: key.sign(message) for message in messages_of("acme", request, policy, key.public)
         }
         data = files_of("acme", request, policy, key.public, signatures)["images.json"]
-        write_sidecars(".", "widget@1.0", [("signatures/images.json", data)])
+        write_sidecars(".", f"widget@{version}", [("signatures/images.json", data)])
         return data
 
     @property
@@ -79,7 +86,10 @@ class Publisher:
         return {wanted: manifest.digest for (name, wanted), manifest in found if name == "widget"}
 
     def attached(self, request: Request) -> tuple[int, ...]:
-        """Count the Quorumseal bundles, the Sigstore bundles, and the layers under cosign's two tags."""
+        """Count the Quorumseal bundles, the Sigstore bundles, and the layers under cosign's two tags.
+
+        No individual approval is ever attached, so the tag for attestations must stay empty.
+        """
         repository, digest = self.registry.repository(), digest_text(request.artifacts[0])
         tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
         kinds = (len([*fetch_attachments(repository, digest, kind)]) for kind in (BUNDLE_TYPE, BUNDLE))
@@ -98,12 +108,12 @@ def test_a_withdrawal_removes_everything_attached_for_its_release_and_nothing_el
     publisher: Publisher, lists_referrers: bool
 ) -> None:
     publisher.registry.lists_referrers = lists_referrers
-    first, second = publisher.release("1.0"), publisher.release("1.1")
+    first, second = publisher.signed_release("1.0"), publisher.signed_release("1.1")
     assert (publisher.run("1.0"), publisher.run("1.1")) == (0, 0)
-    assert publisher.attached(first) == (1, 2, 2, 0)
+    assert publisher.attached(first) == (1, 1, 0, 1)
     publisher.site.commit("1.0", first.artifacts, Action.REVOKE)
     assert (publisher.run("1.0", "--withdraw"), publisher.run("1.0", "--withdraw")) == (0, 0)
-    assert (publisher.attached(first), publisher.attached(second)) == ((0, 0, 0, 0), (1, 2, 2, 0))
+    assert (publisher.attached(first), publisher.attached(second)) == ((0, 0, 0, 0), (1, 1, 0, 1))
     assert (publisher.run("1.0"), publisher.attached(first)) == (1, (0, 0, 0, 0))
     assert "release.revoked" in publisher.error
 
@@ -122,7 +132,7 @@ def test_only_the_approved_digests_are_read_from_staging(publisher: Publisher) -
     }
     assert {method for method, _ in heard} == {"GET"}
     assert {path.rpartition("/")[2] for _, path in heard} <= approved
-    assert (publisher.manifests["1.0"], publisher.attached(request)) == (image.digest, (1, 2, 2, 0))
+    assert (publisher.manifests["1.0"], publisher.attached(request)) == (image.digest, (1, 0, 0, 0))
 
 
 @pytest.mark.parametrize("part", ["index", "manifest", "layer"])
@@ -225,14 +235,14 @@ def test_a_registry_cannot_send_the_publisher_or_its_login_to_another_internal_h
 
 
 def test_a_retry_completes_a_delivery_and_no_tag_exists_before_the_proofs(publisher: Publisher) -> None:
-    request = publisher.release()
-    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.att"
+    request = publisher.signed_release()
+    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
     publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(503)
     assert (publisher.run(), "1.0" in publisher.manifests) == (1, False)
     publisher.registry.lies = {}
     assert publisher.run() == 0
     delivered = publisher.manifests
-    assert (publisher.run(), publisher.manifests, publisher.attached(request)) == (0, delivered, (1, 2, 2, 0))
+    assert (publisher.run(), publisher.manifests, publisher.attached(request)) == (0, delivered, (1, 1, 0, 1))
 
 
 def test_a_tag_that_still_has_another_image_does_not_count_as_delivered(publisher: Publisher) -> None:
@@ -243,25 +253,25 @@ def test_a_tag_that_still_has_another_image_does_not_count_as_delivered(publishe
     assert "serves another image" in publisher.error
 
 
-def test_a_withdrawal_fails_until_the_registry_has_really_deleted_the_approvals(publisher: Publisher) -> None:
-    request, registry = publisher.release(), publisher.registry
+def test_a_withdrawal_fails_until_the_registry_has_really_deleted_the_signature(publisher: Publisher) -> None:
+    request, registry = publisher.signed_release(), publisher.registry
     publisher.run()
     for status in (503, 522, 408, 403):  # None of these means that the registry has no referrers API.
         registry.lies[f"GET /v2/widget/referrers/{digest_text(request.artifacts[0])}"] = Reply(status)
         assert publisher.run("1.0", "--withdraw") == 1
     registry.lies, registry.deletes = {}, False
-    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (1, 2, 0, 0))
+    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (1, 1, 0, 0))
     assert "did not delete" in publisher.error
     registry.deletes = True
     assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
 
 
 def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(publisher: Publisher) -> None:
-    request = publisher.release()
+    request = publisher.signed_release()
     publisher.run()
-    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.att"
+    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
     publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(400)
-    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (0, 0, 2, 0))
+    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (0, 0, 0, 1))
     assert "status 400" in publisher.error
 
 
@@ -288,7 +298,7 @@ def test_nothing_is_delivered_without_the_listed_keys_signatures_of_this_release
         Path("widget@1.0.signatures/images.json").write_bytes(content)
         assert (publisher.run(), publisher.manifests) == (1, {})
     publisher.sign(request)
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 3, 2, 1))
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
     assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
 
 
@@ -305,7 +315,7 @@ def test_the_key_signs_the_destination_and_the_coordinator_adds_nothing_to_its_s
     }
     signature |= {"payload": "injected", "digest": digest_of(b"another image")}
     Path("widget@1.0.signatures/images.json").write_text(json.dumps(document))
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 3, 2, 1))
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
     assert {payload.encode(), b"injected"} & {*publisher.registry.blobs.values()} == {payload.encode()}
 
 
@@ -317,13 +327,13 @@ def test_running_the_command_again_adds_the_signatures_of_a_new_release_key(publ
     publisher.registry.manifests = {
         place: manifest for place, manifest in publisher.registry.manifests.items() if place[0] != STAGING
     }
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 3, 2, 1))
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
 
 
 def test_a_product_without_a_release_key_needs_no_signatures(publisher: Publisher) -> None:
     publisher.site.change_policy(release_keys=listing(products="gadget"))
     request = publisher.release()
-    assert (publisher.run(), publisher.attached(request)) == (0, (1, 2, 2, 0))
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 0, 0, 0))
 
 
 def test_verify_expects_the_name_of_the_destination_and_not_that_of_staging(publisher: Publisher) -> None:

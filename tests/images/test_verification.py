@@ -38,14 +38,14 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, ver
     site.commit("1.0.3", (*widget, *site.push("1.0.3", "tools", "tools"), *site.push("7", "base", "base")))
     site.push("evil")
     site.attach_bundles()
-    for tag in ("latest", "1.0", "release-1.0.3", "1.1", "v2", "1.0.30"):
+    for tag in ("latest", "1.0", "v1.0.3", "1.0.3-2", "1.1", "v2", "1.0.30"):
         site.push(tag, "1.0.3")
     site.push("1.0.3", name="mirror/widget")
     site.push("swapped", "1.0.3", "tools")
     bundle = "--bundle widget@1.0.3.quorumseal.json"
     expected = {
-        **dict.fromkeys(["widget:1.0.3", "widget", "widget:1.0", "widget:release-1.0.3", "base:7"], "1.0.3"),
-        **dict.fromkeys(["widget:1.1", "widget:v2", "widget:1.0.30"], "artifact.renamed"),
+        **dict.fromkeys(["widget:1.0.3", "widget", "widget:1.0", "widget:v1.0.3", "base:7"], "1.0.3"),
+        **dict.fromkeys(["widget:1.0.3-2", "widget:1.1", "widget:v2", "widget:1.0.30"], "artifact.renamed"),
         "widget:1.1 --renamed": "1.0.3",
         f"widget@{digest_text(widget[1])} {bundle}": "1.0.3",
         f"mirror/widget:1.0.3 {bundle}": "1.0.3",
@@ -63,7 +63,7 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, ver
 def test_no_old_image_passes_under_a_tag_with_another_number(site: ImageHarness, verify: Verify) -> None:
     site.commit("r27", site.push("r27"))
     site.attach_bundles()
-    expected = {"build-27": "r27", **dict.fromkeys(["r28", "V28", "build-28"], "artifact.renamed")}
+    expected = {"vr27": "r27", **dict.fromkeys(["s27", "r28", "V28", "build-28"], "artifact.renamed")}
     for tag in expected:
         site.push(tag, "r27")
     assert {tag: verify(f"widget:{tag}") for tag in expected} == expected

@@ -81,6 +81,7 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, va
 
     def sign_by(exit_code: int) -> str:
         line = "release-key sign quorumseal-release-key --script sign --key hv:story-release/1#release-1.pem"
+        line += " --since 2020-01-01T00:00:00Z"
         with (keeper / "given.tar").open() as given, (keeper / "signed.tar").open("w") as signed:
             return team.finish(
                 team.spawn("keeper", line, stdin=given, stdout=signed), exit_code=exit_code

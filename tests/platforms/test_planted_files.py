@@ -9,7 +9,7 @@ from typing import Any, NoReturn
 import pytest
 
 from quorumseal.cli import main
-from quorumseal.errors import QuorumsealError, UnsupportedLibraryError, UserFacingError
+from quorumseal.errors import UnsupportedLibraryError, UserFacingError
 from quorumseal.keys import key_loader, ssh_agent
 from quorumseal.wire.grpc_client import GrpcTransport
 from quorumseal.wire.v1 import coordinator_pb2 as wire
@@ -32,19 +32,14 @@ def test_saved_evidence_is_never_a_shortcut_or_a_program(name: str, tmp_path: Pa
     assert names == [f"1-{name.replace('/', '_')}.bin", "2-Tests.XML", "3-sbom"]
 
 
-@pytest.mark.parametrize("name", SHORTCUTS)
-def test_a_coordinator_cannot_send_a_shortcut_as_a_sidecar_file(
+@pytest.mark.parametrize("name", [*SHORTCUTS, "setup.exe", "SHA256SUMS.exe", "widget.tgz", "a/SHA256SUMS"])
+def test_a_coordinator_cannot_add_a_sidecar_file_with_a_name_of_its_choice(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def download(path: str) -> object:
-        monkeypatch.setattr(
-            GrpcTransport, "_call", lambda *_: wire.GetBundleResponse(sidecar_files={path: b""})
-        )
-        return GrpcTransport.__new__(GrpcTransport).get_published(None).beside
-
-    assert download(f"signatures/{name}.asc") == ((f"signatures/{name}.asc", b""),)
-    with pytest.raises(QuorumsealError, match=r"coordinator\.answer"):
-        download(f"signatures/{name}")
+    files = {f"signatures/{name}": b"evil", f"timestamps/{name}": b"evil", "signatures/SHA256SUMS": b""}
+    monkeypatch.setattr(GrpcTransport, "_call", lambda *_: wire.GetBundleResponse(sidecar_files=files))
+    published = GrpcTransport.__new__(GrpcTransport).get_published(None)
+    assert published.beside == (("signatures/SHA256SUMS", b""),)
 
 
 def test_a_key_file_still_opens_while_another_user_impersonates_the_ssh_agent(

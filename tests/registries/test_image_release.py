@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.ci.harness.oidc_job import add_job, run_job
+from tests.docs.guide import Guide
 from tests.harness.database_org import eventually
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.process_org import CommandResult, ProcessOrg, free_address
@@ -125,8 +126,13 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     team.run("alice", "approve widget@1.0 --yes")
     team.run("bob", "approve widget@1.0 --yes")
     assert shell(team, "consumer", f"crane digest {host}/widget@{digest}").exit != 0
-    team.run("carol", "approve widget@1.0 --yes")
+    guide = Guide("how-to/images.md", team)
+    guide.values["registry.acme.example"] = host
+    guide.run("carol", "quorumseal approve", add="--yes")
     wait_for(team, "Delivered")
+    guide.run("alice", "quorumseal show")
+    guide.run("consumer", "quorumseal verify")
+    guide.check_all_ran("quorumseal request")  # A CI job made the request, with the same option.
 
     check(team, "consumer", f"crane pull --format oci {image} pulled; crane validate --remote {image}")
     assert (team.computer("consumer") / "pulled/blobs" / digest.replace(":", "/")).exists()
@@ -134,10 +140,8 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     team.publish("--status")
     team.copy_to("consumer", team.computer("keeper") / "quorumseal-release-key/acme.pem")
     export, source = "quorumseal export policy", "--trust trust.json --status status.json"
-    check(team, "consumer", f"{export} cosign widget {source} --to approved.sh")
     verifiers = [
         f"quorumseal verify --image {image} --trust trust.json --version 1.0",
-        f"sh approved.sh {host}/widget@{digest}",
         f"cosign verify --key acme.pem --insecure-ignore-tlog {image}",
     ]
     if shutil.which("skopeo"):  # skopeo applies podman's policy, which also compares the signed name and tag.
@@ -169,6 +173,7 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
     )
     (publisher / "signed").mkdir(mode=stat.S_IRWXU)
     sign = f"{PROGRAMS}/quorumseal release-key sign {keeper}/quorumseal-release-key --script {keeper}/sign"
+    sign += " --since 2020-01-01T00:00:00Z"
     places = {"/var/lib/quorumseal-signed": f"{publisher}/signed", "/srv/downloads": str(downloads)}
     set_up_publisher(team, "platform-signing.md", places | {"ssh -T release@keys.acme.example": sign})
 

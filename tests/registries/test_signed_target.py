@@ -37,7 +37,7 @@ class Publisher:
         Path(BUNDLE).write_bytes(self.site.org.bundle(request))
         Path("status.json").write_bytes(self.site.org.status_file())
         Path("delivered").unlink(missing_ok=True)
-        sign = "quorumseal release-key sign . --script sign"
+        sign = "quorumseal release-key sign . --script sign --since 2020-01-01T00:00:00Z"
         if tamper:
             sign += f" | (mkdir answer && cd answer && tar -x && {tamper} && tar -c .)"
         deliver = shlex.join(["sh", "-c", f'sha256sum "$@" >delivered; exit {exit_code}', "sh"])

@@ -4,6 +4,7 @@
 import fcntl
 import gzip
 import io
+import subprocess
 import sys
 import tarfile
 from collections.abc import Callable, Iterable, Sequence
@@ -35,6 +36,7 @@ from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
 from tests.harness.keys import secret
 from tests.harness.process_org import CommandResult
 from tests.release_key.harness import IMAGE, RULES, listing
+from tests.release_key.platform_signing.harness import EXAMPLE
 
 FILES = {"widget.exe": b"MZ", "docs/read me (1).txt": b"Hello"}
 BUNDLE, STATEMENT = "widget@1.0.quorumseal.json", "widget@1.0.signed-copies.json"
@@ -64,6 +66,7 @@ class Site:
     def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
         self.capture, self.key = capture, secret("release")
         self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
+        self.since = self.org.now
         self.pin_active_policy()
         Path("trust.json").write_bytes(write_file(self.org.trust))
         self.write_script(SIGNS)
@@ -92,7 +95,7 @@ class Site:
     def sign(self, given: bytes, clock: Callable[[], datetime] = now) -> dict[str, bytes]:
         Path("given").write_bytes(given)
         with Path("given").open("rb") as stream, Path("answer").open("wb") as answer:
-            sign_platform_files(stream, answer, Path(), self.key, Path("sign"), clock)
+            sign_platform_files(stream, answer, Path(), self.key, Path("sign"), clock, since=self.since)
         return unpack_answer()
 
     def refuse(
@@ -126,6 +129,33 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capture
     return Site(capsys)
 
 
+def test_a_release_from_before_the_script_was_set_up_is_not_signed(site: Site) -> None:
+    request = site.release()
+    site.since = request.signed_at + MINUTE
+    assert site.refuse(site.pack(request)).code == "sign.too_old"
+    site.since = request.signed_at
+    assert site.sign(site.pack(request))["widget.exe"] == b"MZ+signed"
+
+
+def test_a_script_cannot_be_used_without_saying_when_it_was_set_up(site: Site) -> None:
+    refused = site.run("release-key sign . --script sign")
+    assert (refused.exit, "--script requires --since" in refused.text) == (2, True)
+
+
+@pytest.mark.parametrize("product", ["widget", "gadget"])
+def test_a_key_that_two_products_share_never_starts_the_script(site: Site, product: str) -> None:
+    site.org.change(release_keys=listing(products="widget gadget"))
+    site.org.cosign_checkpoint()
+    site.pin_active_policy()
+    assert site.refuse(site.pack(site.release(product=product))).code == "release_key.product"
+
+
+@pytest.mark.parametrize(("product", "exit_code"), [("widget", 0), ("gadget", 1)])
+def test_the_example_script_serves_only_its_own_product(product: str, exit_code: int) -> None:
+    environment = {"PATH": "/usr/bin:/bin", "QUORUMSEAL_PRODUCT": product}
+    assert subprocess.run([EXAMPLE, "notes.txt"], env=environment, check=False).returncode == exit_code
+
+
 def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -135,7 +165,7 @@ def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
     with Path("given").open() as given, Path("answer").open("w") as answer, monkeypatch.context() as patch:
         patch.setattr(sys, "stdin", given)
         patch.setattr(sys, "stdout", answer)
-        said = site.run("release-key sign . --script sign")
+        said = site.run("release-key sign . --script sign --since 2020-01-01T00:00:00Z")
     assert said.exit == 0
     assert "changed widget.exe unchanged" in said.text
     files = unpack_answer()

@@ -8,10 +8,12 @@ from typing import Any
 
 import pytest
 
+from quorumseal.addon_registry import ADD_ONS
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
+from quorumseal.rules.bundle_verification import verify_whole_release
 from quorumseal_addons.release_key.signatures import RELEASED_FILES, RELEASED_IMAGE, messages_of
 from quorumseal_addons.release_key.signing_host import create_host_state, read_host_state
 from quorumseal_addons.release_key.signing_protocol import SignRequest
@@ -64,6 +66,22 @@ def test_only_a_full_release_of_its_own_products_is_signed(
     if code == "release.other":
         keeper.org.release()
     assert error(keeper, keeper.question(keeper.org.release(**changes))) == code
+
+
+@pytest.mark.parametrize("product", ["widget", "gadget"])
+def test_a_key_that_an_older_policy_gives_to_two_products_signs_nothing(
+    keeper: ReleaseKeyHarness, product: str
+) -> None:
+    """Otherwise, a requester of gadget would get a signature for an image in widget's repository."""
+    changing(release_keys=listing(products="widget gadget"))(keeper.org)
+    question = keeper.question(keeper.org.release(product=product, artifacts=(IMAGE,)))
+    assert error(keeper, question) == "release_key.product"
+    assert verify_whole_release(question.bundle, keeper.org.trust, status=None, at=keeper.org.now)
+
+
+def test_agents_accept_exactly_the_files_that_a_release_key_publishes(keeper: ReleaseKeyHarness) -> None:
+    files = keeper.files(keeper.org.release(artifacts=(IMAGE, subject())))
+    assert {f"signatures/{name}" for name in files} == {*ADD_ONS["release_key"].sidecar_files}
 
 
 def test_a_break_glass_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:

@@ -99,7 +99,6 @@ def test_an_unknown_key_is_named(tmp_path: Path, name: str, valid: str, invalid:
         ("notifications.service", '[notifications.chat]\ntype = "slack"', "type"),
         ("ci.oidc_admission", '[ci]\nkey = "job.key"', "key"),
         ("timestamps.service", '[timestamps]\naddress = "https://a.example"', "address"),
-        ("exports.service", "[exports]\napproval = true", "approval"),
     ],
 )
 def test_an_unknown_key_of_an_add_on_is_named(tmp_path: Path, module: str, table: str, key: str) -> None:

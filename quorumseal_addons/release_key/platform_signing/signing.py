@@ -50,6 +50,8 @@ def sign_platform_files(
     key: PrivateKey,
     script: Path,
     clock: Callable[[], datetime],
+    *,
+    since: datetime,
 ) -> tuple[Request, list[Subject], list[str]]:
     """Verify the release in a tar archive, run the signing script, and write an archive of the results.
 
@@ -59,6 +61,8 @@ def sign_platform_files(
         source: A tar stream that contains the bundle, the status file, and all files of the release.
         output: Receives a tar stream with the signed files, the bundle, and the derivation statement.
         directory: The signing host's state directory.
+        since: When the script was set up. The approvers of an earlier release did not know that a file named
+            ``Release`` or ``test.exe`` would get a platform's signature, so such a release is refused.
 
     Returns:
         The release request, the names and hashes of the files that the script produced or left unchanged, and
@@ -68,6 +72,7 @@ def sign_platform_files(
         sign_request = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
         ceremony = open_sign_request(sign_request, directory, key.public, at=clock())
         request = ceremony.request
+        require(request.signed_at >= since, "sign.too_old")
         release = f"{request.product}@{request.version}"
         metadata_names = [release + SUFFIX, release + COPIES_SUFFIX]
         check_names([*metadata_names, *(subject.name for subject in files_in(request.artifacts))])

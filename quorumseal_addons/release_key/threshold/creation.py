@@ -58,13 +58,13 @@ def add_holder_options(parser: ArgumentParser) -> None:
     add_host_options(parser)
 
 
-def create_threshold_key(options: HolderOptions, products: frozenset[str]) -> None:
+def create_threshold_key(options: HolderOptions, product: str) -> None:
     """Have the holders' agents generate a threshold key, and propose a policy that lists the key.
 
     The coordinator's response is not trusted. ``propose`` runs the policy administrators' checks, which
     verify that the holders really generated the key.
     """
-    names = options.holders or frozenset()
+    names, products = options.holders or frozenset(), frozenset({product})
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
     with open_host(options) as host:
         with host.log() as (state, _):
@@ -75,8 +75,8 @@ def create_threshold_key(options: HolderOptions, products: frozenset[str]) -> No
             reason = "Only a policy administrator can propose a release key"
             raise UserFacingError("proposal.not_yours", reason, f"Ask {all_of(config.root, 'or')}.")
         if former and (left := _products_of(former.key, state.policy) - products):
-            reason = f"There can be only one threshold key, and the current key also signs {all_of(left)}"
-            raise UserFacingError("usage.arguments", reason, "Add a --product option for each such product.")
+            reason = f"There can be only one threshold key, and the current key signs {all_of(left)}"
+            raise UserFacingError("usage.arguments", reason, f"Use a key on a signing host for {product}.")
         record = _request_key(host, KeyGenerationRequest(names=names, needed=needed))
         key = Key.of(record.public_key)
         others = (replace(key, products=key.products - products) for key in config.release_keys)

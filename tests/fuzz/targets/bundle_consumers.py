@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fuzzes the code, other than the verifier, that reads bundles and status files."""
 
-from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import chdir, redirect_stdout, suppress
 from functools import cache
@@ -22,7 +21,6 @@ from quorumseal_addons.audit.log_verification.context import AuditContext, Perio
 from quorumseal_addons.audit.log_verification.replay import Replay
 from quorumseal_addons.audit.log_verification.split_views import compare_document
 from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
-from quorumseal_addons.exports import approvals_command
 from quorumseal_addons.images import verification
 from quorumseal_addons.release_key import signing_host
 from quorumseal_addons.release_key.signing_protocol import SignRequest
@@ -40,15 +38,6 @@ _ORG: Final = AuditHarness()
 _BUNDLE: Final = _ORG.bundle(_ORG.release()).strip()
 _ORG.release(action="revoke")
 _STATUS: Final = _ORG.status_file().strip()
-
-
-def _export(status: str | None) -> set[object]:
-    options: Any = Namespace(
-        bundle="bundle", trust="trust", status=status, to="to", allow_demo=False, json=False
-    )
-    with patch.object(approvals_command, "datetime", Mock(now=lambda _: AT)):
-        approvals_command.run(options)
-    return {(path.name, path.read_bytes()) for path in Path("to").iterdir()}
 
 
 def _verify_image(status: str | None) -> set[object]:
@@ -77,7 +66,7 @@ def _use(user: int, lines: list[bytes]) -> set[object]:
             ("bundle", lines[-1]),
         ):
             Path(name).write_bytes(data)
-        vouched = (_export, _verify_image, _ask_machine)[user]("status" if status else None)
+        vouched = (_ask_machine if user == 2 else _verify_image)("status" if status else None)
     check_shown(*screen.getvalue().split("\n"))
     return vouched
 
@@ -109,10 +98,7 @@ def use_files(data: bytes) -> None:
         return _audit(CompromiseLevel(sum(data[1:2]) % len(CompromiseLevel)), data[2:])
     theft, lines = seal(data[1:])
     vouched = _use(user, lines)
-    enough = (
-        CompromiseLevel.EVERYTHING if user else CompromiseLevel.ALL_BUT_A_QUORUM
-    )  # with bob's key, his approval is the thief's
-    if theft < enough and lines[0] == _honest_root():
+    if theft < CompromiseLevel.EVERYTHING and lines[0] == _honest_root():
         check_honest(vouched <= _honest(user), vouched)
     return None
 
@@ -120,8 +106,8 @@ def use_files(data: bytes) -> None:
 def drafts() -> Iterator[bytes]:
     for theft in b"0", b"3":
         for name in "release,status", "revoke,release-that-lifts,status":
-            yield from (user + theft + honest_drafts()[name] for user in (b"0", b"1", b"2"))
-    yield b"03" + honest_drafts()["release-by-phone"]
+            yield from (user + theft + honest_drafts()[name] for user in (b"1", b"2"))
+    yield b"13" + honest_drafts()["release-by-phone"]
     yield b"31" + honest_drafts()["release"]
     yield from (b"30" + document for document in (_BUNDLE, _STATUS))
     status = read_file(_STATUS, StatusFile).status

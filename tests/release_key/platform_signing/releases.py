@@ -75,7 +75,8 @@ class Releases:
         (self.directory / "status.json").write_bytes(self.org.status_file())
         return self.workshop.attempt(
             f"tar -c --sort=name widget@1.0.quorumseal.json status.json -C {files} . |"
-            " quorumseal release-key sign quorumseal-release-key --script ./noting >answer.tar"
+            " quorumseal release-key sign quorumseal-release-key --script ./noting"
+            " --since 2020-01-01T00:00:00Z >answer.tar"
         )
 
     def _check_refused(self, code: str, bundle: bytes, files: str = "dist") -> None:

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.conftest import DEEP
+from tests.docs.guide import read_examples
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.release_key.platform_signing.formats import FORMATS, windows_program
 from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, open_workshop
@@ -25,14 +26,14 @@ pytestmark = pytest.mark.slow
 deep = pytest.mark.skipif(not DEEP, reason="only with --deep: test_formats.py has their signers")
 
 
-def commands_of(page: str) -> list[list[str]]:
-    """Return the commands of each block."""
-    blocks = re.findall(r"(?s)```sh\n(.*?)\n```", (PAGES / page).read_text())
-    return [re.split(r"(?<!\|)\n", block) for block in blocks]
+def commands_of(page: str) -> list[str]:
+    """Return the commands of a page's ``sh`` blocks, with continued lines and pipelines joined."""
+    text = re.sub(r"\|\n +", "| ", (PAGES / page).read_text())
+    return [example.command for example in read_examples(re.sub(r"(?s)```console.*?```", "", text))]
 
 
 class Reader:
-    """alice, who types what a page says; bob and carol do what its comments ask of others."""
+    """Alice types what a page says, and Bob and Carol sign and approve where the page asks for that."""
 
     def __init__(self, workshop: SigningHarness, team: ProcessOrg) -> None:
         self.workshop, self.team, self.directory = workshop, team, workshop.directory
@@ -44,8 +45,7 @@ class Reader:
         workshop.environment |= {"HOME": home, "EDITOR": str(editor), "CHECKOUT": str(EXAMPLE.parents[2])}
 
     def type(self, *commands: str) -> None:
-        for command in commands:
-            line = command.partition("     #")[0]
+        for line in commands:
             if line == "quorumseal policy sign":
                 self.team.sign_proposal("bob")
             elif re.fullmatch(r"\w+='.*'", line):
@@ -81,15 +81,11 @@ class Reader:
             self.team.run(name, f"approve {release} {self.directory / files} {options}")
 
     def follow(self, page: str, *builds: str) -> None:
-        """Begin with what its first sentence presumes."""
-        self.type(*commands_of("sign-windows.md")[0][:3])
-        shutil.copy(EXAMPLE, self.directory)
+        """Complete the trial setup, build the unsigned files, and run the commands of a page."""
+        self.type(*commands_of("platform-signing.md"))
         for lines in builds:
             self.workshop.run(lines, "build")
-        commands = [command for block in commands_of(page) for command in block]
-        if not any(command.startswith("quorumseal request") for command in commands):
-            self.type("quorumseal request widget@1.0 dist")
-        self.type(*commands)
+        self.type(*commands_of(page))
 
 
 @contextmanager
@@ -101,12 +97,10 @@ def reading(programs: str) -> Iterator[Reader]:
         yield Reader(workshop, team.create_organization())
 
 
-def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_commands() -> None:
-    signing, checking = commands_of("sign-windows.md")
-    assert len(signing) == 7
+def test_the_page_for_windows_works() -> None:
     with reading("osslsigncode openssl") as alice:
         (alice.directory / "dist/widget.exe").write_bytes(windows_program())
-        alice.type("quorumseal request widget@1.0 dist", *signing, *checking)
+        alice.follow("sign-windows.md")
 
 
 @deep
