@@ -8,7 +8,8 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.policy_settings import is_demo
+from quorumseal.rules.policy_settings import is_demo, products_of
+from quorumseal.suggestions import did_you_mean
 
 
 class SignatureRequirement(Frozen):
@@ -44,6 +45,9 @@ def build_requirement(organisation: str, policy: Policy, product: str) -> Signat
     if is_demo(policy):
         reason = "Cannot export a demo policy, because one person has all of its keys"
         raise UserFacingError("release.demo", reason, "Export the policy of a real organization.")
+    if product not in products_of(policy):
+        next_step = f"{did_you_mean(product, products_of(policy))}Check the product name."
+        raise UserFacingError("usage.arguments", f"The policy has no release rule for {product}", next_step)
     keys = (load_key(listed.key) for listed in policy.release_keys if listed.products == {product})
     if (key := next(filter(None, keys), None)) is None:
         reason = f"The policy has no release key that signs only {product}"

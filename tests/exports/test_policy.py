@@ -91,7 +91,12 @@ def test_a_file_is_only_replaced_by_a_whole_policy_that_is_in_force(
         trust = laptops.home("rita").trust_file
         outside = f"--to out.yaml --trust {trust} --status status.json"
         people.run("rita", f"export policy kyverno widget {IMAGE} {outside}")
-        for line in (f"cosign widget {IMAGE}", "kyverno widget", f"kyverno widget {IMAGE}:1"):
+        for line in (
+            f"cosign widget {IMAGE}",
+            "kyverno widget",
+            f"kyverno widget {IMAGE}:1",
+            f"podman none {IMAGE}",
+        ):
             people.run("rita", f"export policy {line} {outside}", exit_code=2)
         people.run("rita", f"export policy podman gadget {IMAGE} {outside}", exit_code=3)
         monkeypatch.setattr(

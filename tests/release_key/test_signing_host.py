@@ -76,7 +76,8 @@ def test_a_key_that_an_older_policy_gives_to_two_products_signs_nothing(
     changing(release_keys=listing(products="widget gadget"))(keeper.org)
     question = keeper.question(keeper.org.release(product=product, artifacts=(IMAGE,)))
     assert error(keeper, question) == "release_key.product"
-    assert verify_whole_release(question.bundle, keeper.org.trust, status=None, at=keeper.org.now)
+    commit = verify_whole_release(question.bundle, keeper.org.trust, status=None, at=keeper.org.now)
+    assert commit.ceremony.request.product == product  # The bundle itself still verifies.
 
 
 def test_agents_accept_exactly_the_files_that_a_release_key_publishes(keeper: ReleaseKeyHarness) -> None:

@@ -63,7 +63,7 @@ def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
         (lambda site: replace(site.org.release(), digest=FIRST_HEAD), "ceremony.unknown"),
         (
             lambda site: after(site, lambda: site.name_holders("alice bob carol", products="gadget")),
-            "does not allow",
+            "does not assign",
         ),
         (
             lambda site: after(site, lambda: site.name_holders("alice bob dan")),
