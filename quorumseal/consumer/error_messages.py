@@ -31,7 +31,7 @@ EXPLANATIONS: Final = (
      "{document} is not {kind}, or uses a format or signature scheme that this version does not support",
      "Check that you specified the right file. If you did, upgrade Quorumseal: pipx install --force ."),
     ("format.malformed", "your trust file {trust} is invalid ({detail})",
-     "Correct the file. The consumer manual describes the fields that you can change."),
+     "Correct the file. docs/reference/files.md describes its fields."),
     ("format.malformed", "{document} is damaged ({detail})", _DOWNLOAD_AGAIN),
     ("format.malformed", "{document} is not in the exact format that Quorumseal requires",
      "Download the file again from {organisation}, and do not let any program reformat it."),

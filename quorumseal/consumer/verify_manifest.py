@@ -85,7 +85,9 @@ def read_manifest(path: str, trust: str | None, options: VerifyOptions) -> list[
             raise FormatError("it has no entries")
     except FormatError as error:
         reason = f"{shell_quote(path)} is not a valid manifest ({visible(str(error.facts['detail']))})"
-        raise UserFacingError("usage.manifest", reason, "See the consumer manual for the format.") from None
+        raise UserFacingError(
+            "usage.manifest", reason, "For the format, see docs/reference/files.md."
+        ) from None
     return entries
 
 

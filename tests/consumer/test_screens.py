@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The manual, its example and all screens are as the program makes them.
+"""The guides for consumers, their example files, and all screens match the program's real output.
 
 After a change, run this file with ``QUORUMSEAL_RENEW=1``, and read the difference.  These tests hold the
 wording; what is accepted is tested elsewhere.
@@ -22,7 +22,7 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, subject
 from tests.harness.example_org import ExampleOrg
 
 DOCS = Path(__file__).parents[2] / "docs"
-MANUAL, EXAMPLES = DOCS / "how-to/verify.md", DOCS / "examples"
+EXAMPLES = DOCS / "examples"
 
 
 def compare(file: Path, made: bytes) -> None:
@@ -41,8 +41,9 @@ def test_the_example_is_a_release_of_acme() -> None:
 
 
 @pytest.mark.slow
-def test_the_manuals_commands_print_what_it_shows(tmp_path: Path) -> None:
-    directory, manual = shutil.copytree(EXAMPLES, tmp_path / "examples"), MANUAL.read_text()
+@pytest.mark.parametrize("page", ["how-to/verify.md", "how-to/check-revocations.md"])
+def test_the_commands_of_a_guide_print_what_it_shows(page: str, tmp_path: Path) -> None:
+    directory, guide = shutil.copytree(EXAMPLES, tmp_path / "examples"), (DOCS / page).read_text()
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
 
     def transcript(block: re.Match[str]) -> str:
@@ -53,9 +54,13 @@ def test_the_manuals_commands_print_what_it_shows(tmp_path: Path) -> None:
             text, exit_code = f"{text}$ {line}\n{ran.stdout}", ran.returncode
         return f"```console\n{text}```"
 
-    compare(MANUAL, re.sub(r"```console\n(.*?)```", transcript, manual, flags=re.DOTALL).encode())
-    (program,) = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
-    printed = subprocess.run([sys.executable, "-c", program], cwd=directory, capture_output=True, check=True)
+    compare(DOCS / page, re.sub(r"```console\n(.*?)```", transcript, guide, flags=re.DOTALL).encode())
+
+
+@pytest.mark.slow
+def test_the_example_in_the_python_reference_verifies_the_example_release() -> None:
+    (program,) = re.findall(r"```python\n(.*?)```", (DOCS / "reference/python.md").read_text(), re.DOTALL)
+    printed = subprocess.run([sys.executable, "-c", program], cwd=EXAMPLES, capture_output=True, check=True)
     assert printed.stdout.startswith(b"widget 1.0 2027-01-04")
 
 
