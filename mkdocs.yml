@@ -1,19 +1,52 @@
-# The site, which scripts/site builds.  Paths are those of the project: see scripts/site_pages.py.
+# The documentation site, which scripts/site builds. Paths are relative to the repository (see scripts/site_pages.py).
+# Every page under docs/, except for the ADRs, must be listed in nav.
 site_name: Quorumseal
+site_description: Approve software releases by quorum, and verify the approvals offline.
+copyright: Quorumseal is free software under the Apache License 2.0.
 hooks: [scripts/site_pages.py]
-use_directory_urls: false # so a link in HTML means what it means on GitHub
+use_directory_urls: false # A link in raw HTML then means the same as on GitHub.
 theme:
   name: material
-  font: false # no page asks another server
-  icon: {logo: material/seal}
-  features: [content.code.copy, navigation.footer, search.highlight]
-  palette: {primary: blue grey}
+  custom_dir: scripts/site_theme
+  font: false # No page may contact another server.
+  logo: icon.svg # The hooks take this file and colors.css from the dashboard.
+  favicon: icon.svg
+  features:
+    - content.code.copy
+    - navigation.footer
+    - navigation.path
+    - navigation.tabs
+    - navigation.tabs.sticky
+    - toc.follow
+  palette:
+    - media: (prefers-color-scheme)
+      primary: custom
+      accent: custom
+      toggle: {icon: material/circle-half-full, name: Switch to light mode}
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: custom
+      accent: custom
+      toggle: {icon: material/white-balance-sunny, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: custom
+      accent: custom
+      toggle: {icon: material/weather-night, name: Follow the system's light or dark mode}
+extra_css: [colors.css, site.css]
+extra_javascript: [site.js]
+extra: {generator: false}
 markdown_extensions:
-  - pymdownx.highlight
+  - admonition
+  - sane_lists
+  - pymdownx.highlight: {line_spans: __span, pygments_lang_class: true}
+  - pymdownx.quotes: {callouts: true}
   - pymdownx.superfences
   - toc:
-      permalink: true
-      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # as GitHub's
+      permalink: "#"
+      permalink_title: Link to this section
+      toc_depth: 3
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # These are GitHub's anchors.
 validation:
   absolute_links: warn
   anchors: warn
