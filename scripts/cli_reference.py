@@ -62,7 +62,7 @@ def _write_command(command: str) -> Iterator[str]:
             value = f"[{value}]"
         name = f"{', '.join(argument.option_strings)} {value}".strip()
         # Markdown parsers disagree on how to escape a vertical bar in a code span inside a table.
-        text = f"One of: {text}" if text == ", ".join(argument.choices or ()) else text[0].upper() + text[1:]
+        text = f"One of: {text}" if text == ", ".join(argument.choices or ()) else text[:1].upper() + text[1:]
         rows.append(f"| `{name.replace('|', '` or `')}` | {text}. |")
     if arguments:
         yield "\n".join(rows)

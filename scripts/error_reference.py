@@ -87,7 +87,7 @@ def _describe(reason: str, next_step: str, command: str = "") -> str:
         command = command.format(release="PRODUCT@VERSION", owner="NAME")
         next_step = re.sub(r"(run|such as):$", r"\1", next_step)
     parts = (part.format_map(_DATA["placeholders"]) for part in (reason, next_step))
-    reason, next_step = (mark_code(part[0].upper() + part[1:]) for part in parts)
+    reason, next_step = (mark_code(part[:1].upper() + part[1:]) for part in parts)
     return f"{reason}. {next_step}{f' `{command}`.' if command else ''}"
 
 
