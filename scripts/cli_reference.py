@@ -21,7 +21,7 @@ Uppercase words stand for values that you supply, and square brackets mark what 
 [glossary](glossary.md). If a command fails, see [Exit codes and error codes](errors.md)."""
 _CODE: Final = re.compile(
     r'"((?:quorumseal|policy|key|monitor|join)\b[^"]*)"'  # A command in quotation marks.
-    r"|((?<![\w-])--[a-z-]*[a-z]|\[\w+\]|(?:[\w$~@.:/=#-]*[_$@#=]|\w+://|~/|\./)[\w$@.:/=#-]*\w"
+    r"|((?<![\w-])--[a-z-]*[a-z](?: [A-Z]{3,}\b)?|\[\w+\]|(?:[\w$~@.:/=#-]*[_$@#=]|\w+://|~/|\./)[\w$@.:/=#-]*\w"
     r"|\b[\w-]+\.(?:json|toml|txt)\b)"
 )
 
