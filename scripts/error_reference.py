@@ -2,8 +2,8 @@
 """Print docs/reference/errors.md, which has an entry for every error code. ``scripts/generate`` runs this.
 
 Every string of the form ``area.problem`` in the Python, Go, and JavaScript sources counts as an error code,
-unless it is a file name. An entry comes from the first of these places that has one: ``error_reference.toml``,
-the two tables of messages, or a ``UserFacingError`` whose message is literal text.
+unless it is a file name. An entry comes from the first of these places that has one:
+``error_reference.toml``, the two tables of messages, or a ``UserFacingError`` whose message is literal text.
 """
 
 import ast
@@ -121,7 +121,8 @@ def collect_entries(root: Path) -> dict[str, list[str]]:
         entries[code] = written or _describe_rows(code) or list(dict.fromkeys(literal.get(code, ())))
         if not entries[code]:
             problems.append(
-                f'{code} ({file}) has no entry. Under [codes], add: "{code}" = "What it means. How to fix it." '
+                f"{code} ({file}) has no entry. Under [codes], add "
+                f'"{code}" = "What it means. How to fix it." '
                 "If the string is not an error code, add it to not_codes."
             )
         if code.split(".")[0] not in _AREAS:

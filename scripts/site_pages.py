@@ -103,8 +103,8 @@ def _list_pages(entries: list[Any], pages: dict[str, str]) -> Iterator[str]:
 def _indent_lists(text: str) -> str:
     """Rewrite lists as Python-Markdown requires, so that they look the same as on GitHub.
 
-    GitHub aligns the content of an item with the item's first word. Python-Markdown needs four spaces for each
-    level, and a blank line before a list and before an item that follows a nested block.
+    GitHub aligns the content of an item with the item's first word. Python-Markdown needs four spaces for
+    each level, and a blank line before a list and before an item that follows a nested block.
     """
     lines: list[str] = []
     columns = [0]  # The column at which the content of each open item starts.

@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
+from html import escape
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -130,7 +131,7 @@ def test_a_newcomers_question_finds_its_page_among_the_first_three(page: Page) -
 def test_the_copy_button_of_a_console_block_copies_only_the_commands(page: Page) -> None:
     page.context.grant_permissions(["clipboard-read", "clipboard-write"])
     text = "$ first \\\n    --option\noutput\n$ cat <<'END'\ninput\nEND\nmore output\n"
-    block = f'<div class="language-console highlight" id="example"><pre><code>{text.replace("<", "&lt;")}</code></pre></div>'
+    block = f'<div class="language-console" id="example"><pre><code>{escape(text)}</code></pre></div>'
     page.route(
         "**/index.html",
         lambda route: route.fulfill(
