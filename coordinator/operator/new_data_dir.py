@@ -44,7 +44,7 @@ _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem
 JOB_KEY: Final = "job.key"
 _OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, JOB_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
 _SETTINGS: Final = """\
-# Settings for the Quorumseal coordinator. The operator's manual explains each setting.
+# Settings for the Quorumseal coordinator. See docs/reference/coordinator-settings.md.
 # Relative paths are relative to this directory.
 {organization}
 {address}  # The address that agents connect to. It is included in invitations.

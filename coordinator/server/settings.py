@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Locates the coordinator's data directory, and reads and updates its ``coordinator.toml``.
 
-The operator's manual explains each setting.
+``docs/reference/coordinator-settings.md`` explains each setting.
 
 This module also parses and validates the ``HOST:PORT`` addresses that are used in settings and options.
 """

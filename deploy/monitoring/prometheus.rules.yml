@@ -65,7 +65,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The transparency log has become shorter, or two coordinators are writing to different databases."
-          action: "Stop all coordinators, and restore the log from the members' replicas. See the operator's manual."
+          action: "Stop all coordinators, and restore the log from the members' replicas. See the runbook."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumseallogshrank"
       - alert: QuorumsealBreakGlass
         expr: max(quorumseal_open_break_glass) > 0

@@ -58,15 +58,13 @@ def test_units_and_alerts_name_commands_that_exist() -> None:
     assert [line for line in named if not f"{line} ".startswith(tuple(f"{name} " for name in COMMANDS))] == []
 
 
-def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
-    """The alerts must use documented metrics. ``test_manuals`` compares the manual with the program."""
+def test_alerts_and_dashboard_read_metrics_that_the_reference_names() -> None:
+    """The alerts must use documented metrics. ``test_manuals`` compares that page with the program."""
     json.loads((DEPLOY / "monitoring" / "grafana.json").read_text())
     text = "".join(path.read_text() for path in (DEPLOY / "monitoring").iterdir())
     read = {re.sub("_(count|bucket)$", "", metric) for metric in re.findall(r"quorumseal_\w+", text)}
     assert read
-    assert read <= set(
-        re.findall(r"quorumseal_\w+", (ROOT / "docs/reference/coordinator-settings.md").read_text())
-    )
+    assert read <= set(re.findall(r"quorumseal_\w+", (ROOT / "docs/reference/metrics.md").read_text()))
 
 
 def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> None:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the procedures in the operator's two manuals with real processes."""
+"""Compares the operator's reference pages with the code, and tests recovery with real processes.
+
+``tests/docs/test_operations.py`` runs the commands that the operator's guides show.
+"""
 
 import re
 import shutil
@@ -7,18 +10,44 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.server.settings import CoordinatorSettings
+from coordinator.artifacts.service import ArtifactSettings
+from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
+from quorumseal.addon_registry import COORDINATOR_TABLES
 from tests.harness.database_org import eventually
 from tests.harness.operator_cli import DIRECTORY, set_up
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
 ROOT = Path(__file__).parents[3]
-MANUAL = (ROOT / "docs/reference/coordinator-settings.md").read_text()
+SETTINGS = (ROOT / "docs/reference/coordinator-settings.md").read_text()
+METRICS = (ROOT / "docs/reference/metrics.md").read_text()
 
 
-def test_the_manual_names_every_setting_and_every_metric() -> None:
-    keys = [name.replace("organisation", "organization") for name in CoordinatorSettings.__struct_fields__]
-    assert [key for key in keys if f"`{key}`" not in MANUAL] == ["directory"]
+def documented(heading: str) -> set[str]:
+    """Return the settings that have a row in the section of the reference with this heading."""
+    section = SETTINGS.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    return set(re.findall(r"(?m)^\| `(\w+)` \|", section))
+
+
+def test_the_reference_lists_exactly_the_settings_of_the_core() -> None:
+    fields = {name.replace("organisation", "organization") for name in CoordinatorSettings.__struct_fields__}
+    assert documented("Top-level settings") == fields - {"directory", "artifacts", "s3"}
+    assert documented("`[artifacts]`") == set(ArtifactSettings.__struct_fields__) - {"bucket"}
+
+
+@pytest.mark.parametrize("table", COORDINATOR_TABLES)
+def test_the_reference_lists_every_setting_that_an_add_on_accepts(table: str) -> None:
+    source = "".join(path.read_text() for path in (ROOT / "quorumseal_addons" / table).glob("*.py"))
+    accepted = re.findall(r'"(\w+)"', "".join(re.findall(r"(?:require_known\(|_EMAIL_KEYS:).*", source)))
+    assert documented(f"`[{table}]`")
+    assert documented(f"`[{table}]`") >= set(accepted)
+
+
+def test_the_example_in_the_reference_is_valid(tmp_path: Path) -> None:
+    (tmp_path / "coordinator.toml").write_text(re.findall(r"(?s)```toml\n(.*?)```", SETTINGS)[0])
+    assert read_settings(DataDirectory(path=tmp_path)).artifacts.keep_days == 30
+
+
+def test_the_reference_lists_exactly_the_metrics_that_exist() -> None:
     paths = (
         "coordinator/process/metrics.py",
         "coordinator/server/monitoring_server.py",
@@ -26,7 +55,7 @@ def test_the_manual_names_every_setting_and_every_metric() -> None:
     )
     sources = "".join((ROOT / path).read_text() for path in paths)
     made = {*re.findall(r'(?:"quorumseal_|yield ")(\w+)"', sources)}
-    assert made == {*re.findall(r"quorumseal_(\w+)", MANUAL)}
+    assert made == {*re.findall(r"quorumseal_(\w+)", METRICS)}
 
 
 @pytest.mark.slow
@@ -120,7 +149,7 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
 
 
 @pytest.mark.slow
-def test_the_restore_and_the_yearly_new_log_of_the_operations_guide(team: ProcessOrg) -> None:
+def test_an_old_backup_needs_a_log_export_and_a_yearly_new_log_is_no_exception(team: ProcessOrg) -> None:
     computer = team.create_organization().computer(OPERATOR)
     (computer / "backups").mkdir()
     team.release("1.0")

@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the guides for CI systems, publishers, and the registry monitor."""
+
+import re
+import shutil
+import tomllib
+
+import pytest
+
+from tests.docs.guide import Guide
+from tests.harness.database_org import eventually
+from tests.harness.operator_cli import DIRECTORY
+from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.monitor.live_harness import change_policy, release, shell
+from tests.registries.harness import (
+    build_sdist,
+    build_tarball,
+    build_wheel,
+    run_target,
+    running_pypiserver,
+    running_verdaccio,
+)
+
+pytestmark = pytest.mark.slow
+
+
+def join(guide: Guide, computer: str, add: str = "") -> None:
+    """Run the guide's invitation and its ``join``, and remember the fingerprint that ``join`` prints."""
+    invited = guide.run(OPERATOR, "quorumseal coordinator invite")
+    guide.values["INVITATION"] = re.findall(r"quorumseal join (\S+)", invited)[0]
+    if fingerprints := re.findall(r"SHA256:[\w+/]{43}", guide.run(computer, "quorumseal join", add=add)):
+        guide.values["FINGERPRINT"] = fingerprints[0]
+
+
+def write_policy(team: ProcessOrg, *, requesters: str = "", tables: str = "") -> None:
+    """Write Alice's ``policy.toml``, with another role among a release's requesters and with more tables."""
+    policy = team.run("alice", "policy show --toml").out
+    if requesters:
+        policy = re.sub(
+            r"(?m)^requesters = .*", f'requesters = ["everyone", "{requesters}"]', policy, count=1
+        )
+    (team.computer("alice") / "policy.toml").write_text(f"{policy}\n{tables}")
+
+
+@pytest.mark.parametrize("page", ["github-actions", "gitlab-ci"])
+def test_init_prints_a_workflow_for_the_job_in_the_guide(team: ProcessOrg, page: str) -> None:
+    assert "--as-job" in Guide(f"how-to/{page}.md", team).run(OPERATOR, "quorumseal coordinator init")
+
+
+def test_a_job_can_be_added_to_an_existing_organization(team: ProcessOrg) -> None:
+    guide = Guide("how-to/github-actions.md", team.create_organization())
+    join(guide, OPERATOR, "--yes")
+    team.stop()
+    with (team.computer(OPERATOR) / DIRECTORY / "coordinator.toml").open("a") as settings:
+        settings.write(guide.block("toml"))
+    team.serve()
+    guide.run("alice", "quorumseal policy show")
+    write_policy(team, requesters="jobs", tables=guide.block("toml", 1))
+    guide.run("alice", "quorumseal policy edit", add="--yes")
+    team.sign_proposal("bob")
+    guide.check_all_ran("quorumseal coordinator init")  # The previous test runs this command.
+    eventually(lambda: "--as-job" in team.run(OPERATOR, "doctor", exit_code=None).text)
+
+
+def test_a_pipeline_with_its_own_key_requests_and_verifies_a_release(team: ProcessOrg) -> None:
+    guide, runner = Guide("how-to/other-ci.md", team.create_organization()), team.computer("runner")
+    join(guide, "runner")
+    write_policy(team, requesters="builders")
+    guide.run("alice", "quorumseal policy edit", add="--yes")
+    team.sign_proposal("bob")
+    (runner / "dist").mkdir()
+    build_sdist(runner / "dist", "1.0")
+    guide.run("runner", "quorumseal request")
+    for name in ("alice", "bob", "carol"):
+        team.run(name, "approve widget@1.0 --yes")
+    team.copy_to("runner", team.computer("consumer") / "trust.json")
+    guide.run("runner", "quorumseal wait")
+    guide.check_all_ran()
+
+    (team.computer("alice") / "dist/github-action").mkdir(parents=True)
+    Guide("how-to/verify-before-deploy.md", team).run("alice", "quorumseal policy show")
+
+
+def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> None:
+    guide, server = Guide("how-to/publisher.md", team.create_organization()), team.computer("publisher")
+    directory = Guide("how-to/publish-directory.md", team)
+    guide.values["--at-login"] = "--no-at-login"  # The test starts the agent itself, without systemd.
+    join(guide, "publisher", "--yes")
+    write_policy(team, tables=guide.block("toml"))
+    guide.run("alice", "quorumseal policy edit")
+    team.sign_proposal("bob")
+    change_policy(team, directory.block("toml"))
+    downloads = team.computer("downloads")
+    with (server / ".quorumseal/agent.toml").open("a") as settings:
+        settings.write(guide.block("toml", 1))
+        settings.write(directory.block("toml", 1).replace("/srv/downloads", str(downloads)))
+    with running_pypiserver(team.computer("index")) as index:
+        index.log_in(server)
+        team.spawn("publisher", "agent run")
+        eventually(lambda: team.run("publisher", "doctor", exit_code=None).exit == 0)
+        guide.run("publisher", "quorumseal doctor")
+        files = [build(team.computer("alice"), "1.0.0").name for build in (build_wheel, build_sdist)]
+        release(team, "1.0.0", " ".join(files))
+        eventually(lambda: team.run("bob", "show widget@1.0.0").text.count("reported its delivery") == 2)
+        assert sorted(index.files()) == files
+    guide.run("bob", "quorumseal show")
+    guide.check_all_ran()
+
+    pypi = Guide("how-to/publish-pypi.md", team)
+    assert [pypi.block("toml", n) for n in (0, 1)] == [guide.block("toml", n) for n in (0, 1)]
+    output = (server / ".quorumseal/publish/widget-pypi/output.log").read_text()
+    assert [line for line in pypi.block("text").splitlines() if line not in output] == []
+    shutil.copytree(downloads / "widget/1.0.0", team.computer("consumer"), dirs_exist_ok=True)
+    directory.run("consumer", "quorumseal verify")
+    directory.check_all_ran()
+
+
+def test_the_npm_commands_publish_and_then_deprecate_a_version(team: ProcessOrg) -> None:
+    guide, server = Guide("how-to/publish-npm.md", team), team.computer("publisher")
+    target = tomllib.loads(guide.block("toml", 1))["publish"]["widget-npm"]
+    with running_verdaccio(team.computer("npm")) as npm:
+        npm.log_in(server)
+        assert guide.block("text") in run_target(server, *target["command"][1:], build_tarball(server)).out
+        assert run_target(server, *target["withdraw"][1:]).exit == 0
+        assert b'"deprecated"' in npm.call("@acme%2Fwidget")
+
+
+def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
+    guide, server = Guide("how-to/trusted-publishing.md", team), team.computer("publisher")
+    shell(
+        server, "git init -q work && git -C work commit -q --allow-empty -m relay && git clone -q --bare work"
+    )
+    arguments = tomllib.loads(guide.block("toml"))["publish"]["widget-pypi"]["command"][1:-1]
+    assert guide.block("text") in run_target(server, *arguments, server / "work.git", build_wheel(server)).out
+    assert shell(server, "git -C work.git tag") == "widget@1.0.0"
+
+
+@pytest.mark.deep
+def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(team: ProcessOrg) -> None:
+    guide, owner = Guide("how-to/monitor.md", team.create_organization()), team.computer("owner")
+    with running_verdaccio(team.computer("npm")) as npm, running_pypiserver(team.computer("index")) as index:
+        npm.log_in(owner)
+        guide.values["https://pypi.acme.example"] = index.url
+        for version in ("1.0.0", "1.1.0"):
+            shell(owner, f"npm publish {build_tarball(owner, version)}")
+            build_wheel(index.packages, version)
+        team.environment["npm_config_registry"] = npm.url
+        guide.run("owner", "quorumseal monitor npm:")
+        guide.run("owner", "quorumseal monitor --shipped")
+
+        change_policy(team, guide.block("toml").replace("https://pypi.acme.example", index.url))
+        join(guide, "monitor", "--yes")
+        settings = team.computer("monitor") / ".quorumseal/agent.toml"
+        settings.write_text(f'fetch = ["{index.url}/"]\n{settings.read_text()}\n[monitor]\n')
+        guide.run("monitor", "quorumseal monitor --accept")
+        team.copy_to("alice", team.computer("monitor") / "shipped.txt")
+        team.run("alice", "policy edit --shipped shipped.txt --yes")
+        guide.run("bob", "quorumseal policy sign")
+        agent = guide.start("monitor", "quorumseal agent run")
+        eventually(lambda: "policy number" in agent.printed)
+        agent.process.terminate()
+        agent.finish()
+
+        wheel = build_wheel(team.computer("alice"), "1.2.0")
+        shell(team.computer("alice"), "git init -q && git commit -q --allow-empty -m widget")
+        guide.run("alice", "git rev-parse")
+        guide.run("alice", "quorumseal request", add="--yes")
+        for name in ("bob", "carol"):
+            team.run(name, "approve widget@1.2.0 --yes")
+        shutil.copy(wheel, index.packages)
+        build_wheel(index.packages, "1.2.1")
+        guide.run("monitor", "quorumseal monitor", exit_code=3)
+        for options in ("--all", "--csv", "--all --json"):
+            guide.run("monitor", f"quorumseal monitor {options}", exit_code=3)
+    guide.check_all_ran()
