@@ -42,7 +42,7 @@ def create_organization(team: ProcessOrg, dashboard: str, phone: PhoneBrowser) -
     team.serve()
     phone.open(team.run(OPERATOR, "coordinator invite carol --phone --json").json["invitation"])
     phone.tap("Create my passkey", "Now call")
-    key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
+    key = phone.page.locator(".code").inner_text()
     team.run("alice", f"policy edit --add carol=release --key {key} --yes")
     for name in ("bob", "dan"):
         team.sign_proposal(name)

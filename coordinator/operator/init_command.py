@@ -6,6 +6,7 @@ from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import closing
+from datetime import UTC, datetime
 from typing import Final
 
 from coordinator.operator import release_pipeline
@@ -27,17 +28,18 @@ from coordinator.server.settings import (
     DataDirOption,
     add_directory_option,
     in_directory,
-    is_loopback,
 )
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
-from quorumseal.governance.bootstrap import read_initial_signers, suggest_policy_file
+from quorumseal.governance.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
 from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_warnings import find_unused_roles
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import Invitation
+from quorumseal.wire.invitations import Invitation, is_loopback
 
 ABOUT: Final = """\
 Create a coordinator's data directory, and print an invitation for each initial
@@ -111,7 +113,9 @@ def run(options: Options) -> int:
     if options.policy is not None and organisation != options.organization:
         reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")
-    policy = read_policy_config(policy_file).settings
+    config = read_policy_config(policy_file)
+    policy = config.settings
+    warnings = notice_texts(find_unused_roles(*preview_first_policy(config, at=datetime.now(UTC))))
     if options.url and not options.address:
         options.address = f"{options.url[1]}:{DEFAULT_PORT}"
     with (
@@ -131,9 +135,11 @@ def run(options: Options) -> int:
     if options.json:
         lines = {name: str(invitation) for name, invitation in invitations.items()}
         places = {"directory": str(directory.path), "address": settings.address}
-        print_json({"done": True, **places, "invitations": lines, "workflows": workflows})
+        print_json(
+            {"done": True, **places, "invitations": lines, "workflows": workflows, "warnings": warnings}
+        )
     else:
-        _draw(settings, policy, invitations, workflows)
+        _draw(settings, policy, invitations, workflows, warnings)
     return ExitCode.DONE
 
 
@@ -177,12 +183,15 @@ def _draw(
     policy: PolicySettings,
     invitations: Mapping[str, Invitation],
     workflows: Mapping[str, str],
+    warnings: list[str],
 ) -> None:
     screen, directory = Screen(sys.stdout), settings.directory
     name, path = settings.organisation, shell_quote(str(directory.path))
     screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)
+    for warning in warnings:
+        screen.say(Severity.WARNING, warning)
     dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
     screen.say(Severity.FACT, dependency.format(url=policy.status_url))
     for file, text in workflows.items():

@@ -21,9 +21,7 @@ from coordinator.server.settings import (
     DataDirectory,
     are_reachable,
     find_free_port,
-    host_of,
     is_address,
-    is_loopback,
     locate_database,
     port_of,
     read_settings,
@@ -37,7 +35,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.keys.key_loader import create_key_file
 from quorumseal.system.files import write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import SERVER_NAME
+from quorumseal.wire.invitations import SERVER_NAME, host_of, is_loopback
 
 _DATABASE: Final = "coordinator.db"
 _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"

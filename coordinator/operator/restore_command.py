@@ -42,7 +42,6 @@ from coordinator.server.settings import (
     add_directory_option,
     change_setting,
     in_directory,
-    is_loopback,
     read_settings,
 )
 from coordinator.storage.engines import address_of
@@ -59,6 +58,7 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.wire.invitations import is_loopback
 
 ABOUT: Final = """\
 Restore the log from a backup, or from a log export that any member can make

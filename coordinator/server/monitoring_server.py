@@ -29,7 +29,6 @@ from coordinator.server.progress import Progress
 from coordinator.server.settings import (
     LOOPBACK_BY_WILDCARD,
     CoordinatorSettings,
-    host_of,
     is_address,
     port_of,
     with_port,
@@ -42,6 +41,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.size_limits import MAX_STATUS_BYTES
 from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.wire.invitations import host_of
 
 _ADDRESS_FILE: Final = "health-address"
 _MAX_SECONDS: Final = 5

@@ -12,8 +12,7 @@ import re
 import socket
 from argparse import ArgumentParser
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
-from ipaddress import ip_address
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -31,6 +30,7 @@ from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.system.files import replace_file
 from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.wire.invitations import host_of
 
 DEFAULT_PORT: Final = 7443
 LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - nothing binds here
@@ -62,22 +62,12 @@ def are_reachable(text: str) -> bool:
     )
 
 
-def host_of(address: str) -> str:
-    return address.rpartition(":")[0].strip("[]")
-
-
 def port_of(address: str) -> int:
     return int(address.rpartition(":")[2])
 
 
 def with_port(address: str, port: int) -> str:
     return f"{address.rpartition(':')[0]}:{port}"
-
-
-def is_loopback(address: str) -> bool:
-    with suppress(ValueError):
-        return ip_address(host_of(address)).is_loopback
-    return host_of(address) == "localhost"
 
 
 def find_free_port(listen: str) -> int:

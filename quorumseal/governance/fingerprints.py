@@ -1,10 +1,45 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Computes the fingerprints by which people identify keys, on screens and on the command line."""
+"""Writes and reads the numbers that people compare by voice: key fingerprints and verification codes.
+
+Both are hashes in decimal digits, which have no case, are hard to mishear, and exist in every language. Their
+lengths differ because the attacks differ (ADR 54):
+
+* To pass off a key as someone else's, an attacker must match a fingerprint that its owner has already fixed.
+  That is a second preimage, so 160 bits make it harder than breaking the key, which has 128 bits of security.
+* A malicious coordinator drafts both of the policies or logs that it wants two people to confuse. That is a
+  collision, which takes only half as many bits of work, so a verification code keeps all 256 bits.
+"""
+
+import re
+from base64 import b64decode
+from typing import Final
 
 from quorumseal.kernel.signers import Key, load_key
+
+_FINGERPRINT_BYTES: Final = 20
+
+
+def digit_groups(data: bytes) -> list[str]:
+    """Write each pair of bytes as a big-endian number with five decimal digits."""
+    return [f"{int.from_bytes(data[start : start + 2]):05}" for start in range(0, len(data), 2)]
+
+
+def without_separators(text: str) -> str:
+    """Remove the spaces, line breaks, and hyphens with which a person may have typed or pasted a number."""
+    return re.sub(r"[\s-]", "", text)
 
 
 def fingerprint(key: Key) -> str:
     """Return a key's fingerprint (which covers its second key), or the key's ID if it cannot be loaded."""
     loaded = load_key(key)
-    return key.id if loaded is None else loaded.fingerprint
+    return key.id if loaded is None else read_fingerprint(loaded.fingerprint)
+
+
+def read_fingerprint(text: str) -> str:
+    """Return a fingerprint in its displayed form. Any other text, such as a name, is returned unchanged.
+
+    The fingerprint can have any spaces and hyphens, or be in the form that ``ssh-add -l`` prints.
+    """
+    if found := re.fullmatch(r"(?i:SHA256):([A-Za-z0-9+/]{43})", bare := without_separators(text)):
+        return "-".join(digit_groups(b64decode(f"{found[1]}=")[:_FINGERPRINT_BYTES]))
+    return "-".join(re.findall(".{5}", bare)) if re.fullmatch("[0-9]{50}", bare) else text

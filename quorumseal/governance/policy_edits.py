@@ -26,7 +26,8 @@ from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, ke
 from quorumseal.governance.proposal_checks import check_confirmed_keys
 from quorumseal.governance.report_types import PolicyError, invalid
 from quorumseal.governance.satisfiability import check_policy_config
-from quorumseal.kernel.policy import RevokedKey
+from quorumseal.kernel.policy import Action, RevokedKey, Rule
+from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
 from quorumseal.rules.key_blocks import listed_keys
 from quorumseal.rules.policy_lookup import RELEASE_KEY
@@ -47,6 +48,10 @@ class PolicyEditOptions(Frozen):
     add: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """The signers to add, with their roles. An existing signer gains the roles."""
     as_machines: bool = False
+    products: Mapping[str, str] = field(default_factory=dict)
+    """The products to add, each with the product whose rules it gets, or "" if all have the same rules."""
+    required_roles: frozenset[str] = frozenset()
+    """The roles whose approval every release rule must require."""
     remove: frozenset[str] = frozenset()
     revoke: frozenset[str] = frozenset()
     """Fingerprints or signer names. A name selects all current and former keys except offline keys."""
@@ -160,6 +165,7 @@ def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
     return replace(
         config,
         settings=replace(config.settings, accounts=accounts or None, targets=targets or None),
+        rules=_amend_rules(config.rules, options),
         people=people,
         machines=machines,
         without_keys=config.without_keys - options.remove,
@@ -168,6 +174,33 @@ def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
         witnesses=config.witnesses and config.witnesses - options.remove,
         expires=None if options.renew else config.expires,
     )
+
+
+def _amend_rules(rules: tuple[Rule, ...], options: PolicyEditOptions) -> tuple[Rule, ...]:
+    """Add the new products to the rules, and the required roles to the release rules.
+
+    A new product gets only approval rules. CI jobs, targets, and release keys give access to a repository, a
+    registry, or a key that other tools trust, so they never extend to a product unless someone says so.
+    """
+    products = {product for rule in rules for product in rule.products}
+    for name, like in options.products.items():
+        if name in products:
+            raise invalid("product_exists", name=name)
+        if like not in products and (like or any(not products <= rule.products for rule in rules)):
+            raise invalid("product_needs_model", name=name, products=products)
+        rules = tuple(
+            replace(rule, products=rule.products | {name}) if not like or like in rule.products else rule
+            for rule in rules
+        )
+    return tuple(
+        _require(rule, options.required_roles) if rule.action is Action.RELEASE else rule for rule in rules
+    )
+
+
+def _require(rule: Rule, roles: frozenset[str]) -> Rule:
+    missing = sorted(roles - {requirement.role for requirement in rule.quorum})
+    added = (RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in missing)
+    return replace(rule, quorum=(*rule.quorum, *added), veto=rule.veto.union(missing))
 
 
 def _without_offline_keys(config: PolicyConfig, revoking: Set[str]) -> PolicyConfig:

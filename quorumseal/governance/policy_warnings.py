@@ -6,6 +6,7 @@ These warnings never prevent signing. Policies that cannot work at all are rejec
 
 from collections.abc import Iterator
 from datetime import datetime, timedelta
+from difflib import get_close_matches
 from typing import Final
 
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, max_default_threshold, members_by_role
@@ -19,6 +20,7 @@ from quorumseal.governance.satisfiability import (
 )
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
+from quorumseal.rules.policy_settings import PUBLISHERS
 
 RENEWAL_NOTICE: Final = timedelta(days=60)
 """How long before a policy expires the warnings about its expiry begin."""
@@ -30,11 +32,31 @@ def find_warnings(root: Root, policy: Policy, *, at: datetime) -> list[PolicyNot
         *([notice("expires_soon", expires=policy.expires)] if policy.expires - at <= RENEWAL_NOTICE else []),
         *_administrator_warnings(root, policy),
         *_rule_warnings(policy),
+        *find_unused_roles(root, policy),
         *_break_glass_warnings(policy),
     ]
     if len(policy.log.witnesses) == policy.log.threshold:
         warnings.append(notice("every_witness_required", names=witnesses_of(policy).names))
     return [warning for index, warning in enumerate(warnings) if warning not in warnings[:index]]
+
+
+def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
+    """Warn about each role that no rule mentions, because its members may believe that releases need them.
+
+    A role is only a label, and gets no warning, if its members are all the people, exactly the
+    administrators, or machine signers that are witnesses.
+    """
+    used = {role for rule in policy.rules for role in (*rule.requesters, *rule.veto)} | {PUBLISHERS}
+    used |= {requirement.role for rule in policy.rules for requirement in rule.quorum}
+    groups = policy.persons, {signer.name for signer in root.signers}
+    machine_witnesses = set(witnesses_of(policy).names) - policy.persons
+    for role, names in members_by_role({signer.name: signer.roles for signer in policy.signers}).items():
+        if role in used or set(names) in groups or machine_witnesses.issuperset(names):
+            continue
+        if similar := get_close_matches(role, sorted(used), n=1, cutoff=0.8):
+            yield notice("misspelled_role", role=role, names=names, similar=similar[0])
+        else:
+            yield notice("unused_role", role=role, names=names)
 
 
 def irreplaceable_administrators(root: Root) -> list[str]:

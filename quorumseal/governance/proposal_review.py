@@ -25,7 +25,7 @@ from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.policy_settings import agent_keys_of, unblocks_of
+from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of, unblocks_of
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 
@@ -66,7 +66,11 @@ def review_change(
     owners = find_owners(context.history, changed | unblocks_of(policy))
     return ProposalReview(
         differences=compare_policies(state.root, state.policy, root, policy, owners),
-        consequences=(*_revocation_effects(policy, context), *_log_effects(proposal, context)),
+        consequences=(
+            *_revocation_effects(policy, context),
+            *_log_effects(proposal, context),
+            *_new_product_effects(state.policy, policy),
+        ),
         warnings=(
             *(describe_retirement(proposal, context) if retires else ()),
             *([notice("releases_invalidated", releases=invalidated)] if invalidated else []),
@@ -84,6 +88,21 @@ def review_change(
         unproven=unproven,
         signed_by=sponsors_of(proposal, state),
     )
+
+
+def _new_product_effects(old: Policy, new: Policy) -> Iterator[PolicyNotice]:
+    """Say what a new product lacks that another product has, since it inherits nothing except rules."""
+    settings = found if isinstance(found := settings_of(new), PolicySettings) else PolicySettings()
+    having = {
+        "CI job": {job.product for job in settings.jobs or ()},
+        "target": {target.product for target in settings.targets or ()},
+        "release key": {product for key in new.release_keys for product in key.products},
+        "required source repository": {source.product for source in settings.sources or ()},
+    }
+    before, after = ({name for rule in policy.rules for name in rule.products} for policy in (old, new))
+    for product in sorted(after - before):
+        if missing := [what for what, products in having.items() if products and product not in products]:
+            yield notice("product_starts_without", product=product, missing=missing)
 
 
 def sponsors_of(proposal: Proposal, state: LogState) -> tuple[str, ...]:

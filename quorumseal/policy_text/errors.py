@@ -93,6 +93,10 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     # Options of "policy edit" and "policy sign".
     "remove_unknown_signer": ("Cannot remove {name:quoted}, because the policy has no such signer",
         "To list the signers, run:", "policy show"),
+    "product_exists": ("The policy already has a product named {name}", "To see its rules, run:",
+        "policy show"),
+    "product_needs_model": ("Specify which existing product's rules {name} should get",
+        "Use --add-product {name}=LIKE, where LIKE is {products:or}."),
     "unknown_key": ("No policy has ever listed a signer or key {selector:quoted}", *_LIST_KEYS),
     "not_blocked": ("Cannot unblock {selector:quoted}, because no such key is blocked", *_LIST_KEYS),
     "unblock_needs_fingerprint": ("Cannot unblock {name:quoted} by name, because one of their own keys "

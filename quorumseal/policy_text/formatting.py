@@ -9,7 +9,7 @@ from datetime import datetime, time, timedelta
 from string import Formatter
 from typing import Any, Final
 
-from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.fingerprints import digit_groups, fingerprint
 from quorumseal.governance.policy_config import SignerThreshold, administrators_of
 from quorumseal.governance.report_types import PolicyFact
 from quorumseal.kernel.policy import Action, LogConfig, ReleaseKey, Root, Rule
@@ -65,12 +65,11 @@ def former_key_text(key: tuple[str, Key] | str) -> str:
 
 
 def format_verification_code(digest: str) -> str:
-    """Format a digest in groups of four digits, for people to compare over a call.
+    """Format a digest in groups of five decimal digits, for people to compare over a call.
 
     The digest is not truncated, because a malicious coordinator could find a collision for a shorter code.
     """
-    digits = digest.partition(":")[2]
-    return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
+    return " ".join(digit_groups(bytes.fromhex(digest.partition(":")[2])))
 
 
 def format_log_verification_code(state: LogState) -> str:

@@ -23,6 +23,9 @@ NOTICE_TEMPLATES: Final = {
     "requester_needed": "If {names:or} requests {rule:request}, too few people are left to approve it.",
     "indispensable_approvers": "A regular release of {products:products} is not possible if {names:or} is "
     "unavailable.",
+    "unused_role": "No rule uses the {role} role of {names:and}, so no release needs that role's approval. "
+    'To require it, use "quorumseal policy edit --require {role}".',
+    "misspelled_role": "No rule uses the {role} role of {names:and}. Did you mean {similar}?",
     "no_revoke_rule": "Releases of {products:products} cannot be revoked, because there is no revoke rule.",
     "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
     "involves no fewer people than a regular release.",
@@ -56,6 +59,8 @@ NOTICE_TEMPLATES: Final = {
     "old_shares_can_sign": "{threshold} holders can still sign with their old shares. To prevent that, "
     "create a new release key.",
     # Effects of a proposal.
+    "product_starts_without": "Unlike other products, {product} has no {missing:or}. To add what it needs, "
+    'run "quorumseal policy edit".',
     "revoked_entirely": "Every signature by the revoked keys of {owners:and} becomes invalid.",
     "revoked_after": "Signatures by the revoked keys of {owners:and} remain valid up to the "
     "{request.action:action} of {request.product} {request.version} on {at:time}. Later ones become invalid.",

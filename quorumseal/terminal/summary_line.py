@@ -36,6 +36,8 @@ class Viewer(Frozen):
     """Options such as `` --home X`` that are appended to suggested commands, so they work when pasted."""
     status_file: str | None = None
     """The path of the status file, if the current command has downloaded one."""
+    status_url: str | None = None
+    """The policy's ``status_url``, at which the status file is already published."""
 
 
 _END_REASON_TEXTS: Final = {
@@ -244,7 +246,9 @@ def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
 
 
 def status_command(viewer: Viewer) -> tuple[str, str]:
-    """Return a label with either the path of the updated status file or the command that downloads it."""
+    """Return a label with the updated status file's URL, its path, or the command that downloads it."""
+    if viewer.status_url is not None:
+        return "Your users learn of this from the status file at:", viewer.status_url
     label = "To inform your users, publish the updated status file"
     if viewer.status_file is not None:
         return f"{label}:", shell_quote(viewer.status_file)

@@ -9,6 +9,7 @@ from datetime import timedelta
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.governance.fingerprints import read_fingerprint
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key, load_key
@@ -44,7 +45,8 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
         name for listed in newest.release_keys if listed.key == Key.of(key) for name in listed.products
     }
     if products != {request.product}:
-        reason = f"The policy does not assign the key {key.fingerprint} to {request.product} alone"
+        shown = read_fingerprint(key.fingerprint)
+        reason = f"The policy does not assign the key {shown} to {request.product} alone"
         next_step = "Each product needs its own release key. To see the keys in the policy, run:"
         raise UserFacingError("release_key.product", reason, next_step, command="quorumseal policy show")
     if request.action is not Action.RELEASE:

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.fingerprints import fingerprint, read_fingerprint
 from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.policy_config import offline_keys_of
 from quorumseal.governance.proposal_builder import keyring_of
@@ -27,7 +27,7 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organization.screens import TRANSFER_HINT, open_screen
+from signer_agent.organization.screens import TRANSFER_HINT, code_as_argument, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
 
 ABOUT = """\
@@ -50,7 +50,14 @@ class Options(AgentOptions, YesOption):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="the signer whose keys to block")
-    parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this key")
+    parser.add_argument(
+        "--key",
+        action="append",
+        default=[],
+        type=read_fingerprint,
+        metavar="FINGERPRINT",
+        help="only this key",
+    )
     parser.add_argument("--reason", type=read_text, metavar="TEXT", help="why the keys must be blocked")
     add_yes_option(parser)
     add_agent_options(parser)
@@ -171,7 +178,7 @@ def _draw_blocked(
             "For a new computer, ask the operator to run:", f"quorumseal coordinator invite {name}"
         )
     else:
-        code = format_log_verification_code(agent.state).replace(" ", "")
+        code = code_as_argument(format_log_verification_code(agent.state))
         screen.command(
             f"Give {name} this command to set up a new computer. Use a channel that the thief cannot read or"
             f" write to, which may rule out {name}'s email and chat:",

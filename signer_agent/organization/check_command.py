@@ -25,6 +25,12 @@ from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
 from signer_agent.organization.proposals import read_policy_context
 from signer_agent.organization.screens import draw_marked, draw_review, draw_size_warning, open_screen
+from signer_agent.organization.shipped_changes import (
+    add_shipped_option,
+    digest_of_list,
+    draw_shipped_changes,
+    shipped_of,
+)
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -39,10 +45,12 @@ class Options(AgentOptions):
     """The options of ``quorumseal policy check``."""
 
     file: str
+    shipped: list[str]
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE", help="the policy.toml file to check")
+    add_shipped_option(parser)
     add_agent_options(parser)
 
 
@@ -51,31 +59,34 @@ def run(options: Options) -> int:
     config = read_policy_file(options.file)
     if home.has_joined and home.read_trust() and home.read_settings().organisation == config.organisation:
         with open_agent(options) as agent:
-            _check_change(agent, options.file, as_json=options.json)
+            _check_change(agent, options.file, options.shipped, as_json=options.json)
     else:
         _check_first_policy(config, file, as_json=options.json)
     return ExitCode.DONE
 
 
-def _check_change(agent: Agent, path: str, *, as_json: bool) -> None:
+def _check_change(agent: Agent, path: str, lists: list[str], *, as_json: bool) -> None:
     context, file = read_policy_context(agent), shell_quote(path)
     config = read_policy_file(path, policy_config_of(context.state.root, context.state.policy))
     proposal = draft_checked(agent, config, PolicyEditOptions(), context)
     root, review = proposal.root or context.state.root, review_change(proposal, context, at=now())
     review = replace(review, warnings=(*review.warnings, *warn_of_classical_quorums(root, proposal.policy)))
     notes = notice_texts(describe_touch(root, proposal.policy))
+    screen, copies = open_screen(as_json=as_json), {digest_of_list(listed): listed for listed in lists}
     if as_json:
         differences, warnings = changes_to_json(review.differences), notice_texts(review.warnings)
         warnings += [f"{size.reason}."] if (size := find_size_warning(context.state)) else []
         print_json({"done": True, "differences": differences, "warnings": warnings, "notes": notes})
         return
-    screen = open_screen(as_json=False)
     screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organisation}.")
-    draw_review(screen, review)
+    draw_review(screen, review, if_unchanged="There are no changes.")
+    draw_shipped_changes(agent, screen, proposal.policy, copies)
     draw_marked(screen, Severity.FACT, notes)
     draw_size_warning(screen, context.state, agent.home.option)
     if review.differences:  # "policy edit" refuses a file that changes nothing.
-        screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
+        new_list = copies.get(shipped_of(proposal.policy))
+        option = f" --shipped {shell_quote(new_list)}" if new_list else ""
+        screen.command("To propose it:", agent.home.command(f"policy edit {file}{option}"))
 
 
 def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> None:

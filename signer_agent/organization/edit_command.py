@@ -7,10 +7,11 @@ from argparse import ArgumentParser, ArgumentTypeError
 from contextlib import suppress
 from datetime import datetime
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.governance.fingerprints import read_fingerprint
 from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
@@ -44,6 +45,8 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
 
     file: str | None
     add: list[tuple[str, frozenset[str]]]
+    add_product: list[tuple[str, str]]
+    require: list[str]
     machine: bool
     remove: list[str]
     revoke_key: list[str]
@@ -68,6 +71,10 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="add a signer who has joined, or give a signer more roles",
     )
     add("--machine", action="store_true", help="add the signers named by --add as machine signers")
+    about = "require an approval from this role for every release, and let the role veto"
+    add("--require", action="append", default=[], type=read_name, metavar="ROLE", help=about)
+    about = "add a product with the same rules as the product LIKE (default: as all other products)"
+    add("--add-product", action="append", default=[], type=_read_product, metavar="NAME[=LIKE]", help=about)
     add(
         "--remove",
         action="append",
@@ -118,10 +125,12 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
         add=dict(options.add),
+        products=dict(options.add_product),
+        required_roles=frozenset(options.require),
         as_machines=options.machine,
         remove=frozenset(options.remove),
-        revoke=frozenset(options.revoke_key),
-        unblock=frozenset(options.unblock),
+        revoke=frozenset(map(read_fingerprint, options.revoke_key)),
+        unblock=frozenset(map(read_fingerprint, options.unblock)),
         confirmed=frozenset(options.key),
         since=options.since,
         renew=options.renew,
@@ -240,6 +249,11 @@ def _edit(agent: Agent, config: PolicyConfig) -> str:
         f"The editor {shell_quote(editor or DEFAULT_EDITOR)} could not be started, or exited with an error"
     )
     raise UserFacingError("usage.editor", reason, next_step, command=command)
+
+
+def _read_product(text: str) -> tuple[str, str]:
+    name, _, like = text.partition("=")
+    return read_name(name), like and read_name(like)
 
 
 def _read_member(text: str) -> tuple[str, frozenset[str]]:

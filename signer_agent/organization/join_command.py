@@ -42,7 +42,8 @@ The initial signers wait for each other, compare a verification code, and sign
 the first policy. Anyone who joins later compares the code with a colleague.
 If you interrupt this command, run it again to continue.
 
-With --yes, it uses your existing SSH key, or creates a key if you have none."""
+With --yes, it uses your existing SSH key, or creates a key if you have none.
+--yes also requires --code, unless the coordinator runs on this computer."""
 
 _MAX_WAIT_SECONDS: Final = 3600
 _MAX_LINE_CHARS: Final = 4096

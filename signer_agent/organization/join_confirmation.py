@@ -22,6 +22,7 @@ from typing import Final
 
 from quorumseal.cli.prompts import confirm, is_confirmed
 from quorumseal.errors import UserFacingError
+from quorumseal.governance.fingerprints import digit_groups, without_separators
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.proposal_checks import check_first_policy
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
@@ -49,6 +50,7 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
+from quorumseal.wire.invitations import is_loopback
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.screens import draw_code, draw_policy
@@ -57,7 +59,7 @@ from signer_agent.signing.statements import now
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
 _UNCHECKED: Final = "No verification code was compared, so the coordinator could have inserted its own keys."
-_CODE_OF_LOG: Final = re.compile(r"([0-9]{1,18}):([0-9a-f]{64})")
+_CODE_OF_LOG: Final = re.compile(r"([0-9]{1,18}):?([0-9]{80})")
 
 
 class JoinConfirmation:
@@ -199,12 +201,28 @@ class JoinConfirmation:
         if self._code is not None:
             self._screen.say(Severity.PROVED, "The verification code matches the one you gave.", indent=GAP)
         elif self._yes:
+            _check_may_skip_code(self._agent)
             self._screen.say(Severity.UNKNOWN, _UNCHECKED)
         if signs:
             confirm(yes=self._yes)
         elif not self._yes and not is_confirmed("trust this organization"):
             reason = "Canceled. Your agent does not trust this organization yet"
             raise UserFacingError("dialogue.declined", reason, "To finish joining, run the command again.")
+
+
+def _check_may_skip_code(agent: Agent) -> None:
+    """Refuse ``--yes`` without ``--code``, unless the coordinator runs on this computer, as in a demo.
+
+    Otherwise, a malicious coordinator could make an unattended agent cosign a split view, or have a publisher
+    deliver the releases of an organization that the coordinator invented. The address of an air-gapped agent
+    proves nothing, because the operator chose it and the agent never connects to it.
+    """
+    if agent.is_air_gapped or not all(map(is_loopback, agent.settings.coordinator.split(","))):
+        reason = "Your agent does not trust this organization yet, because --yes also requires --code"
+        next_step = (
+            "Get the verification code from a colleague's screen, not from this one, and add --code CODE."
+        )
+        raise UserFacingError("join.code", reason, next_step)
 
 
 def check_code_of_policy(code: str, policy: Policy) -> None:
@@ -218,11 +236,11 @@ def check_code_of_log(code: str, agent: Agent, *, covering: int) -> None:
 
     The code may be for an earlier size of the log, but it must cover the entry at position ``covering``.
     """
-    if found := _CODE_OF_LOG.fullmatch(_bare(code)):
-        size, root = int(found[1]), bytes.fromhex(found[2])
+    if found := _CODE_OF_LOG.fullmatch(without_separators(code)):
+        size = int(found[1])
         for log in agent.replica.logs():
             is_within = max(covering - log.first, 0) < size <= log.size
-            if is_within and agent.replica.tree_at(log, size).root() == root:
+            if is_within and "".join(digit_groups(agent.replica.tree_at(log, size).root())) == found[2]:
                 return
     next_step = (
         'Ask a colleague for the complete code that "quorumseal policy show" prints now. If that code does'
@@ -238,11 +256,8 @@ def check_any_code(code: str, agent: Agent) -> None:
 
 
 def _matches_any(code: str, policies: Iterable[Policy]) -> bool:
-    return any(policy.digest == f"sha256:{_bare(code).removeprefix('sha256:')}" for policy in policies)
-
-
-def _bare(code: str) -> str:
-    return "".join(code.lower().split())
+    forms = (form for policy in policies for form in (policy.digest, format_verification_code(policy.digest)))
+    return without_separators(code.lower()) in map(without_separators, forms)
 
 
 def _mismatch(subject: str, next_step: str) -> UserFacingError:

@@ -11,10 +11,11 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import MappingProxyType
+from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.fingerprints import fingerprint, read_fingerprint
 from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.key_kinds import warn_of_classical_signatures
 from quorumseal.governance.policy_config import offline_keys_of
@@ -32,11 +33,12 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.policy_text.changes import changes_to_json
-from quorumseal.policy_text.formatting import all_of, awaited_text, root_text
+from quorumseal.policy_text.formatting import all_of, awaited_text, expiry_text, root_text
 from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
 from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
 from quorumseal.rules.log_state import LogState
+from quorumseal.rules.policy_settings import status_url_of
 from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
@@ -59,6 +61,9 @@ from signer_agent.signing.confirmations import await_confirmations
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
+_ADDITIONS: Final = frozenset({"signer_added", "key_added", "passkey_added", "rule_added"})
+"""The kinds of change that users do not need to learn of before the next release."""
+
 
 class KeyChangeOptions:
     """The options that ``add_key_change_options`` adds."""
@@ -79,6 +84,7 @@ def add_key_change_options(parser: ArgumentParser) -> None:
         "--key",
         action="append",
         default=[],
+        type=read_fingerprint,
         metavar="FINGERPRINT",
         help="the fingerprint of a new key, which its owner has given you directly",
     )
@@ -187,7 +193,8 @@ def show_and_sign(
             urgent = f"the open {request.action} request for {request.product}@{request.version}"
             screen.say(Severity.WARNING, f"This change would end {urgent}. Let it finish first, if you can.")
     screen.say(Severity.WAITING, question)
-    draw_review(screen, review)
+    renewal = f"Renew the policy, although it already lasts until {expiry_text(proposal.policy.expires)}."
+    draw_review(screen, review, if_unchanged=renewal)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
     classical = warn_of_classical_signatures(proposal, context, {*filter(None, map(find_key, sources))})
@@ -302,9 +309,13 @@ def _draw_adopted(
     await_confirmations(agent, screen)
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
-    screen.command(
-        *status_command(Viewer(options=agent.home.option, status_file=try_save_status_file(agent)))
-    )
+    if not all(change.kind in _ADDITIONS for change in review.differences):
+        viewer = Viewer(
+            options=agent.home.option,
+            status_file=try_save_status_file(agent),
+            status_url=status_url_of(agent.state.policy),
+        )
+        screen.command(*status_command(viewer))
     if has_new_root:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")

@@ -56,12 +56,17 @@ def draw_code(screen: Screen, heading: str, code: str) -> None:
     screen.add(second, indent=GAP + " " * (len(first) - len(second)))
 
 
-def draw_review(screen: Screen, review: ProposalReview) -> None:
+def code_as_argument(code: str) -> str:
+    """Return a verification code as a single word, which can be pasted after ``--code`` without quotes."""
+    return code.replace(": ", ":").replace(" ", "-")
+
+
+def draw_review(screen: Screen, review: ProposalReview, *, if_unchanged: str) -> None:
     """Draw the changes in a proposal, followed by its consequences, warnings, and open questions."""
     for change in review.differences:
         screen.say(Severity.WARNING if change.weakens else Severity.FACT, change_text(change), indent=GAP)
     if not review.differences:
-        screen.say(Severity.FACT, "There are no changes.", indent=GAP)
+        screen.say(Severity.FACT, if_unchanged, indent=GAP)
     if review.consequences or review.warnings or review.unknowns:
         screen.line()
     draw_marked(screen, Severity.FACT, notice_texts(review.consequences))

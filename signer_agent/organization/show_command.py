@@ -34,7 +34,13 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import trust_text
 from signer_agent.organization.proposals import name_of, open_enrollments
-from signer_agent.organization.screens import draw_code, draw_policy, draw_size_warning, open_screen
+from signer_agent.organization.screens import (
+    code_as_argument,
+    draw_code,
+    draw_policy,
+    draw_size_warning,
+    open_screen,
+)
 from signer_agent.releases.bundle_download import fetch_published
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
@@ -142,7 +148,8 @@ def _draw(agent: Agent, state: LogState, options: Options) -> None:
         screen.say(Severity.CRITICAL, f"{subject} expired on {expiry}.")
     draw_policy(screen, state.root, policy, at=at)
     heading = "Verification code of the policy and the log, for new signers to compare:"
-    draw_code(screen, heading, format_log_verification_code(state))
+    draw_code(screen, heading, code := format_log_verification_code(state))
+    screen.command('To paste it into a "join" command:', f"--code {code_as_argument(code)}")
     draw_size_warning(screen, state, agent.home.option)
     pending = agent.pending_if_possible()
     keyring = keyring_of(policy)

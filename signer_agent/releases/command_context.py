@@ -15,6 +15,7 @@ from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.rules.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
@@ -70,7 +71,12 @@ class CommandContext:
         self._out: str | None = options.out
         paths = {"--from": options.source, "--out": self._out}
         transfers = "".join(f" {option} {shell_quote(path)}" for option, path in paths.items() if path)
-        self.viewer = Viewer(name=self.name, options=agent.home.option + transfers)
+        self._viewer = Viewer(name=self.name, options=agent.home.option + transfers)
+
+    @property
+    def viewer(self) -> Viewer:
+        """The user, with what the suggested commands need to know about the current policy."""
+        return replace(self._viewer, status_url=status_url_of(self.agent.state.policy))
 
     @property
     def is_current(self) -> bool:

@@ -45,7 +45,7 @@ from tests.harness.publishers import with_targets
         ("/releases/widget/2.3", "Ratification 1 of 2"),
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
         ("/releases/widget/2.2", "Security 0 of 1 No one approved"),
-        ("/people", "alice engineering administrator, witness SHA256:"),
+        ("/people", "alice engineering administrator, witness "),
         ("/people", "alice and bob changed the policy 9 Feb Needs attention"),
         ("/audit", "The coordinator reports 4 exceptions"),
         ("/audit", "it also lists extended deadlines"),

@@ -45,6 +45,7 @@ _VARIES: Final = re.compile(
     r"|\b\d{4}-\d\d-\d\d(?:T[\d:.]+Z?)?"
     r"|\b\d\d:\d\d(?::\d\d)?\b"
     r"|\bjust now\b|\b\d+ (?:second|minute|hour|day)s?\b(?: ago)?"
+    r"|(?:\b\d+: ?)?\b(?:\d{5}[ -]){9,15}\d{5}\b"  # A fingerprint or a verification code.
     r"|\b[0-9a-f]{8,}\b"  # A digest.
     r"|(?<![\w+/-])(?=[\w+/-]*[A-Z])(?=[\w+/-]*[a-z])[\w+/-]{32,}=*"  # A value in base64.
 )

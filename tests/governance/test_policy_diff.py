@@ -114,12 +114,12 @@ SEAL = ReleaseKey(key=key("seal"), products=names("widget"))
             {"revoked_keys": revoked_keys("old", POLICY.digest)},
             "· Change the last release that remains valid",
         ),
-        ({}, {"release_keys": (SEAL,)}, "! Add a release key: SHA256:"),
+        ({}, {"release_keys": (SEAL,)}, f"! Add a release key: {fingerprint(SEAL.key)}"),
         ({"release_keys": (SEAL,)}, {}, "· Remove a release key"),
         (
             {"release_keys": (SEAL,)},
             {"release_keys": (replace(SEAL, products=names("")),)},
-            "· Change the products of a release key (previously widget): SHA256:",
+            f"· Change the products of a release key (previously widget): {fingerprint(SEAL.key)}",
         ),
         (
             {},

@@ -140,7 +140,7 @@ def test_nobody_waits_for_a_blocked_key() -> None:
 
 def test_the_code_is_the_whole_digest() -> None:
     assert format_verification_code("sha256:" + "0123456789abcdef" * 4) == " ".join(
-        ["0123 4567 89ab cdef"] * 4
+        ["00291 17767 35243 52719"] * 4
     )
 
 

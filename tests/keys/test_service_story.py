@@ -24,7 +24,7 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
     join = f"join {invitation} --key hv:story-ci/1#ci-1.pem --no-at-login --yes"
     with vault.sealed():
         assert "is sealed" in team.run("ci", join, exit_code=3).text
-    fingerprint = re.findall(r"SHA256:\S{43}", team.run("ci", join, exit_code=None).text)[0]
+    fingerprint = re.findall(r"(?:\d{5}-){9}\d{5}", team.run("ci", join, exit_code=None).text)[0]
     team.run("alice", f"policy edit --add ci=engineering --machine --key {fingerprint} --yes")
     team.sign_proposal("bob")
 

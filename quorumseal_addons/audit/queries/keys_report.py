@@ -8,7 +8,7 @@ from itertools import takewhile
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.fingerprints import fingerprint, read_fingerprint
 from quorumseal.governance.key_and_release_history import offline_key_ids
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.tally import count
@@ -195,7 +195,11 @@ def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
         audit: The verified log.
         who: A signer's name, a key ID, or a key fingerprint.
     """
-    keys = {key.id for name, key in audit.owners.values() if who in (name, key.id, fingerprint(key))}
+    keys = {
+        key.id
+        for name, key in audit.owners.values()
+        if read_fingerprint(who) in (name, key.id, fingerprint(key))
+    }
     if not keys:
         reason = f"No policy has ever listed a signer or key named {shell_quote(who)}"
         raise UserFacingError("usage.arguments", reason, "Specify a signer's name or a key's fingerprint.")

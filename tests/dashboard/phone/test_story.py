@@ -24,7 +24,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(
     phone.hosted = team.run("alice", f"approval-page http://{pages}").out.encode()
     assert phone.open(link) == "Welcome, pia"
     phone.tap("Create my passkey", "Now call")
-    key = "SHA256:" + phone.tab.evaluate("document.querySelector('.code').innerText").replace(" ", "")
+    key = phone.tab.evaluate("document.querySelector('.code').innerText")
     phone.tab.evaluate("localStorage.clear()")
     assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
     added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")

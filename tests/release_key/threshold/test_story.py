@@ -38,7 +38,7 @@ def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> Non
         assert team.run("carol", "release-key reshare --yes", exit_code=3).code == "shares.none"
         assert team.run("alice", "release-key reshare", exit_code=2).code == "usage.no_terminal"
         for name in ("alice", "bob"):
-            assert "New holders: carol (agent SHA256:" in team.run(name, "release-key reshare --yes").text
+            assert "New holders: carol (agent " in team.run(name, "release-key reshare --yes").text
         while (team.computer("alice") / ".quorumseal" / "key-shares.json").exists():
             time.sleep(0.1)
         agents["alice"].terminate()

@@ -84,7 +84,7 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     signed = team.run("bob", f"{proposed.text.rpartition('quorumseal ')[2]} --yes --json")
     assert (signed.json["adopted"], signed.json["void"]) == (True, [])
     assert "! The key that signed this proposal for alice is blocked" in signed.text
-    assert "! Unblock a key of carol: SHA256:" in signed.text
+    assert "! Unblock a key of carol: " in signed.text
     team.release("1.1", approvers="carol")
     assert (team.state("1.0"), team.state("1.1")) == ("approved", "approved")
     lost = team.run("bob", "audit check --json", exit_code=None).json["to_explain"]["keys"]

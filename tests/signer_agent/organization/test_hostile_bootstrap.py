@@ -72,10 +72,25 @@ def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
     alice: Founder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal.terminal.screen.detect_output_style", lambda *_: OutputStyle(width=79))
-    assert alice.join([alice.founding()], "--yes") == 0
+    assert alice.join([alice.founding()]) == 2
     assert len(alice.screen.splitlines()) <= 40
     assert "can be changed by any 2 of alice, bob, and carol" in " ".join(alice.screen.split())
-    assert "No verification code was compared" in alice.screen
+
+
+def test_yes_without_a_code_neither_signs_nor_trusts(alice: Founder) -> None:
+    for items in [alice.founding()], log_of(InMemoryOrg(at=now() - DAY)):
+        assert alice.join(items, "--yes") == 3
+        assert "--yes also requires --code" in " ".join(alice.screen.split())
+        assert not alice.out.exists()
+        assert not alice.trust_file.exists()
+
+
+@pytest.mark.parametrize("separator", ["", "-", " ", "\n   "])
+def test_a_code_may_have_any_spaces_and_hyphens(alice: Founder, separator: str) -> None:
+    org = InMemoryOrg(at=now() - DAY)
+    code = format_log_verification_code(org.state).replace(" ", separator)
+    assert alice.join(log_of(org), "--yes", "--code", code[:-1] + "10"[code[-1] == "1"]) == 3
+    assert alice.join(log_of(org), "--yes", "--code", code) == 0
 
 
 def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Founder) -> None:
@@ -101,7 +116,7 @@ def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Found
 
 def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(alice: Founder) -> None:
     honest, other = alice.founding(), InMemoryOrg(at=now() - DAY)
-    assert alice.join([honest], "--yes") == 0
+    assert alice.join([honest], "--yes", "--code", honest.policy.digest) == 0
     assert alice.join(log_of(other)) == 2
     assert "lists keys for alice that are not in this agent home directory" in alice.screen
     assert alice.join(log_of(other), "--yes", "--code", format_verification_code(honest.policy.digest)) == 3

@@ -59,3 +59,20 @@ def test_the_verification_code_counts_only_the_entries_of_the_current_log(people
     state = people.org.state
     assert int(code.partition(":")[0]) == state.size - state.first < state.size
     people.run("alice", f"join --yes --code '{code}'")
+
+
+@pytest.mark.parametrize("address", ["coordinator.acme.example:7443", "127.0.0.1:1,192.0.2.1:7443"])
+def test_yes_requires_a_code_if_the_coordinator_is_on_another_computer(people: CliOrg, address: str) -> None:
+    home = people.laptops.home("alice")
+    home.write_settings(replace(home.read_settings(), coordinator=address))
+    home.trust_file.unlink()
+    (home.directory / "enrolled").touch()
+    assert people.run("alice", "join --yes", exit_code=3).code == "join.code"
+    assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
+
+
+def test_a_renewal_that_changes_nothing_still_says_what_it_is(people: CliOrg) -> None:
+    people.run("alice", "policy edit --renew --yes")
+    name = people.run("bob", "policy show --json").json["proposals"][0]["proposal"]
+    people.run("bob", f"policy sign {name} --yes")
+    assert "Renew the policy, although it already" in people.run("alice", "policy edit --renew --yes").text

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 
 import json
+import re
 
 import pytest
 
+from quorumseal.governance.fingerprints import read_fingerprint
 from quorumseal.keys.key_loader import read_public_key
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
@@ -30,7 +32,7 @@ def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Proce
     assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
     (second_key_file,) = (team.computer("alice") / ".quorumseal").glob("*.second.key")
     public = read_public_key(str(second_key_file))
-    assert waiting["key"] == public.fingerprint != public.ssh_fingerprint
+    assert waiting["key"] == read_fingerprint(public.fingerprint) != read_fingerprint(public.ssh_fingerprint)
     assert public.ssh_fingerprint in run("ssh-keygen", "-l", "-f", own)
 
     assert team.run("thief", f"join {lines['alice']} {PLAIN}", exit_code=3).code == "invitation.used"
@@ -74,7 +76,10 @@ def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:
     team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
     team.run("alice", f"submit {stick}/keys")
     team.run("alice", f"fetch --log {stick}/proposed")
-    team.run("bob", f"join --yes --from {stick}/proposed --out {stick}/signed")
+    signing = f"join --yes --from {stick}/proposed --out {stick}/signed"
+    assert team.run("bob", signing, exit_code=3).code == "join.code"  # Although the address is on loopback.
+    [code] = re.findall(r"(?:\d{5} ){15}\d{5}", team.run("alice", "join --no-wait", exit_code=2).text)
+    team.run("bob", f"{signing} --code '{code}'")
     team.run("alice", f"submit {stick}/signed")
     team.run("alice", "join --yes")
     team.run("alice", f"fetch --log {stick}/log")

@@ -23,10 +23,11 @@ async function makePasskey(organisation, name, invitation) {
   return {credential: rawId, key}
 }
 
-/** Return the passkey's fingerprint, as `quorumseal policy edit` shows it after "SHA256:". */
+/** Return the passkey's fingerprint, as `quorumseal policy edit` shows it: 160 bits in ten groups of five digits. */
 async function fingerprintOf(key) {
   const parts = [utf8('sk-ecdsa-sha2-nistp256@openssh.com'), utf8('nistp256'), fromBase64(key.public).slice(-65), utf8(location.hostname)]
-  return toBase64(await hash(join(...parts.map(sshString)))).replace('=', '')
+  const groups = toHex(await hash(join(...parts.map(sshString)))).match(/.{4}/g).slice(0, 10)
+  return groups.map(group => String(parseInt(group, 16)).padStart(5, '0')).join('-')
 }
 
 /** Return the fingerprints that this browser has saved. A malicious coordinator could name an attacker's key instead. */
@@ -60,5 +61,5 @@ async function openInvitation(organisation, name, code) {
 
 function showFingerprint(fingerprint) {
   showScreen('Now call your policy administrator', subtitle('Read this key fingerprint to them. They should add you only if their screen shows the same one.'),
-    element('p', 'code', fingerprint.match(/.{1,4}/g).join(' ')), subtitle('After they add you, you will be notified when a request needs approval from your role.'))
+    element('p', 'code', fingerprint), subtitle('After they add you, you will be notified when a request needs approval from your role.'))
 }
