@@ -69,10 +69,3 @@ def test_yes_requires_a_code_if_the_coordinator_is_on_another_computer(people: C
     (home.directory / "enrolled").touch()
     assert people.run("alice", "join --yes", exit_code=3).code == "join.code"
     assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
-
-
-def test_a_renewal_that_changes_nothing_still_says_what_it_is(people: CliOrg) -> None:
-    people.run("alice", "policy edit --renew --yes")
-    name = people.run("bob", "policy show --json").json["proposals"][0]["proposal"]
-    people.run("bob", f"policy sign {name} --yes")
-    assert "Renew the policy, although it already" in people.run("alice", "policy edit --renew --yes").text

@@ -190,3 +190,16 @@ def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: Process
     name = team.run("alice", f"policy edit --shipped {stick}/shipped.txt --yes --json").json["proposal"]
     shown = team.run("bob", f"policy sign {name} --yes").text
     assert ('(kept becomes bad): "old"' in shown, "now active" in shown) == (True, True)
+
+
+def test_policy_check_shows_the_changed_lines(people: CliOrg) -> None:
+    people.build(data := list_of(new="kept"), "shipped.txt")
+    text = people.run("alice", "policy show --toml").out
+    people.build(text.replace("[settings]", f'[settings]\nshipped = "{digest_of(data)}"').encode(), "p.toml")
+    shown = people.run("alice", "policy check p.toml --shipped shipped.txt").text
+    assert '! Allow without approval (kept): "new"' in shown
+    assert "policy edit p.toml --shipped shipped.txt" in shown
+
+
+def test_a_second_renewal_on_one_day_still_says_what_it_is(people: CliOrg) -> None:
+    assert "Renew the policy, although it already" in people.run("alice", "policy edit --renew --yes").text
