@@ -47,7 +47,7 @@ from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
-from quorumseal.wire.invitations import host_of
+from quorumseal.wire.addresses import host_of
 from quorumseal.wire.transport import PendingPolicyChanges
 
 _CONNECT_SECONDS: Final = 3

@@ -39,7 +39,8 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import Invitation, is_loopback
+from quorumseal.wire.addresses import is_loopback
+from quorumseal.wire.invitations import Invitation
 
 ABOUT: Final = """\
 Create a coordinator's data directory, and print an invitation for each initial

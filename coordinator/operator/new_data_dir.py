@@ -35,7 +35,8 @@ from quorumseal.frozen import Frozen
 from quorumseal.keys.key_loader import create_key_file
 from quorumseal.system.files import write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import SERVER_NAME, host_of, is_loopback
+from quorumseal.wire.addresses import host_of, is_loopback
+from quorumseal.wire.invitations import SERVER_NAME
 
 _DATABASE: Final = "coordinator.db"
 _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"

@@ -58,7 +58,7 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import is_loopback
+from quorumseal.wire.addresses import is_loopback
 
 ABOUT: Final = """\
 Restore the log from a backup, or from a log export that any member can make

@@ -50,7 +50,7 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
-from quorumseal.wire.invitations import is_loopback
+from quorumseal.wire.addresses import is_loopback
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.screens import draw_code, draw_policy

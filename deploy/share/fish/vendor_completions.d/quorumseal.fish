@@ -271,6 +271,7 @@ complete -c quorumseal -n '__quorumseal_after "policy show *"' -l from -rF -d 'a
 complete -c quorumseal -n '__quorumseal_after "policy show *"' -l out -rF -d 'air-gapped: add what you sign to this transfer file'
 complete -c quorumseal -n '__quorumseal_after "policy show *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "policy check *"' -F
+complete -c quorumseal -n '__quorumseal_after "policy check *"' -l shipped -rF -d 'your copy of the new or old shipped.txt, if it cannot be downloaded'
 complete -c quorumseal -n '__quorumseal_after "policy check *"' -l home -rF -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '__quorumseal_after "policy check *"' -l from -rF -d 'air-gapped: read this log export'
 complete -c quorumseal -n '__quorumseal_after "policy check *"' -l out -rF -d 'air-gapped: add what you sign to this transfer file'
@@ -278,6 +279,8 @@ complete -c quorumseal -n '__quorumseal_after "policy check *"' -l json -d 'prin
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -F
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l add -x -d 'add a signer who has joined, or give a signer more roles'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l machine -d 'add the signers named by --add as machine signers'
+complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l require -x -d 'require an approval from this role for every release, and let the role veto'
+complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l add-product -x -d 'add a product with the same rules as the product LIKE (default: as all other products)'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l remove -x -d 'remove a signer; past approvals stay valid'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l revoke-key -x -d 'revoke a signer'"'"'s current and former everyday keys, or one key by its fingerprint'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l unblock -x -d 'unblock the keys of a signer, or one key by its fingerprint'
