@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+"""Tests ``quorumseal try``. tests/docs/test_demo.py compares its default story with the tutorial."""
+
 import os
 import pty
 import signal
@@ -33,7 +35,9 @@ def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_
         archive.writestr("tool.txt", "a build")
     process = team.spawn("you", "try 'my tool-2.1.zip'", stdin=subprocess.DEVNULL, start_new_session=True)
     output = team.finish(process).out
-    assert "is my-tool 2.1" in " ".join(output.partition("$ quorumseal verify")[2].split())
+    _, good, altered = " ".join(output.split()).split("$ quorumseal verify")
+    assert "is my-tool 2.1" in good
+    assert "does not match the file that acme approved" in altered
     verify = output.splitlines()[-1].strip().removeprefix("quorumseal ")
     assert_no_process_is_left(process)
     left = {path.name for path in temporary.glob("*/*")}
@@ -43,7 +47,9 @@ def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_
 
 
 @pytest.mark.slow
-def test_at_a_terminal_each_of_the_three_is_asked(team: ProcessOrg, temporary: Path) -> None:
+def test_at_a_terminal_the_user_gives_the_last_approval_and_the_rejection(
+    team: ProcessOrg, temporary: Path
+) -> None:
     ours, theirs = pty.openpty()
     process = team.spawn("you", "try", stdin=theirs, stderr=theirs)
     os.close(theirs)
@@ -53,8 +59,12 @@ def test_at_a_terminal_each_of_the_three_is_asked(team: ProcessOrg, temporary: P
         while piece := terminal.read(1 << 16):
             if (shown := shown + piece).endswith(b"press Enter to cancel: "):
                 asked += terminal.write(b"yes\n") > 0
-    assert (team.finish(process, exit_code=None).exit, asked) == (0, 3), shown.decode()
-    assert len([*temporary.glob("*/widget@1.0.quorumseal.json")]) == 1
+            elif shown.endswith(b"Press Enter to continue: "):
+                terminal.write(b"\n")
+    assert (team.finish(process, exit_code=None).exit, asked) == (0, 2), shown.decode()
+    assert b"was rejected by bob" in shown
+    left = {path.name for path in temporary.glob("*/*")}
+    assert left == {"widget-1.0.0.tgz", "widget@1.0.0.quorumseal.json", "status.json", "trust.json"}
 
 
 @pytest.mark.slow
