@@ -2,5 +2,6 @@ apiVersion: v2
 name: quorumseal
 description: Two Quorumseal coordinators on PostgreSQL and object storage, and a web server for the published files
 type: application
-version: 0.1.0
+version: 1.0.0-rc.2
+appVersion: "1.0.0rc2"
 kubeVersion: ">=1.25.0-0"
