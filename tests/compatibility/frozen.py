@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The directories that ``scripts/freeze.py`` has written, one for each version, and the keys that they lack.
+"""Finds the fixtures that ``scripts/freeze.py`` has saved for each version, and recreates their private keys.
 
-These are test keys: the seed of each is the SHA-256 of its label, such as ``carol``.  They protect nothing.
+The keys protect nothing. The seed of each key is the SHA-256 digest of a public label, such as ``carol``.
 """
 
 import hashlib
@@ -20,23 +20,26 @@ from tests.harness.operator_cli import mark_database_as_unmoved
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
+"""The directory of each version. Every later version must verify the files in its ``consumer`` directory."""
+UPGRADABLE: Final = [directory for directory in FROZEN if directory.name != "1.0.0rc1"]
+"""The versions whose database, agent home, and API must also work. Of 1.0.0rc1, only the bundles are promised."""
 
 
-def write_test_key(file: Path, label: str, *, is_hybrid: bool = True) -> None:
+def write_test_key(file: Path, label: str) -> None:
     first, second = (hashlib.sha256(text.encode()).digest() for text in (label, f"second key of {label}"))
-    write_key_file(str(file), Ed25519PrivateKey(first), None, MlDsaPrivateKey(second) if is_hybrid else None)
+    write_key_file(str(file), Ed25519PrivateKey(first), None, MlDsaPrivateKey(second))
 
 
-def write_agent_keys(home: Path, name: str, *, is_hybrid: bool = True) -> None:
+def write_agent_keys(home: Path, name: str) -> None:
     home.mkdir(mode=0o700, exist_ok=True)
-    write_test_key(home / "signing.key", name, is_hybrid=is_hybrid)
-    write_test_key(home / "agent.key", f"{name}/witness", is_hybrid=is_hybrid)
+    write_test_key(home / "signing.key", name)
+    write_test_key(home / "agent.key", f"{name}/witness")
 
 
 def soon_after(frozen: Path) -> datetime:
     """Return the instant at which tests read these files, whatever day it is."""
-    as_of = json.loads((frozen / "record.json").read_bytes())["as_of"]
-    return datetime.fromisoformat(as_of) + timedelta(minutes=10)
+    bundle = json.loads((frozen / "consumer/widget@1.1.quorumseal.json").read_bytes())
+    return datetime.fromisoformat(bundle["entries"][-1]["at"]) + timedelta(minutes=10)
 
 
 def thaw(frozen: Path, team: ProcessOrg) -> tuple[Path, Path]:
@@ -44,10 +47,8 @@ def thaw(frozen: Path, team: ProcessOrg) -> tuple[Path, Path]:
     directory = shutil.copytree(frozen / "coordinator", team.computer(OPERATOR) / "quorumseal-coordinator")
     home = shutil.copytree(frozen / "home", team.computer("carol") / ".quorumseal")
     mark_database_as_unmoved(directory / "coordinator.db")
-    # Fixtures from before hybrid keys existed list only classical keys.
-    is_hybrid = b'"mldsa44"' in (frozen / "consumer/status.json").read_bytes()
-    write_test_key(directory / "log.key", "log", is_hybrid=is_hybrid)
-    write_agent_keys(home, "carol", is_hybrid=is_hybrid)
+    write_test_key(directory / "log.key", "log")
+    write_agent_keys(home, "carol")
     tls = make_self_signed([SERVER_NAME])
     (directory / "tls.key").touch(mode=0o600)
     (directory / "tls.key").write_bytes(tls.key)

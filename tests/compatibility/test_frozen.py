@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""This version reads what each earlier one wrote.  There widget 1.0 stands, 1.1 is revoked, 1.2 is open."""
+"""Tests that this version reads the files that each earlier version wrote.
+
+In every set of fixtures, widget 1.0 is valid, 1.1 is revoked, and 1.2 is waiting for carol's approval.
+"""
 
 import json
 import shutil
@@ -13,13 +16,14 @@ import pytest
 
 import quorumseal
 from quorumseal.cli.main import main
-from tests.compatibility.frozen import FROZEN, soon_after, thaw
+from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
 from tests.harness.fake_clock import set_clock
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.verifier_go.programs import PROJECT, programs
 
 VERDICTS = [("1.0", 0, None), ("1.1", 4, "release.revoked")]
 each_version = pytest.mark.parametrize("frozen", FROZEN, ids=lambda directory: directory.name)
+each_upgradable_version = pytest.mark.parametrize("frozen", UPGRADABLE, ids=lambda directory: directory.name)
 
 
 def words_for(frozen: Path, version: str) -> list[str]:
@@ -57,7 +61,9 @@ def test_its_bundles_status_and_trust_file_give_the_same_answers(
 
 @pytest.mark.slow
 @each_version
-def test_the_go_program_gives_them_too(frozen: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_the_go_verifier_gives_the_same_answers(
+    frozen: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     for version, exit_code, code in VERDICTS:
         words = [str(programs(tmp_path_factory).verifier), *words_for(frozen, version)]
         ended = subprocess.run(words, capture_output=True, check=False)
@@ -65,16 +71,18 @@ def test_the_go_program_gives_them_too(frozen: Path, tmp_path_factory: pytest.Te
 
 
 @pytest.mark.slow
-@each_version
-def test_its_calls_are_all_there_unchanged(frozen: Path) -> None:
+@each_upgradable_version
+def test_the_grpc_api_has_no_breaking_change(frozen: Path) -> None:
     words = [str(Path(sys.executable).with_name("buf")), "breaking", "--against", str(frozen / "calls.binpb")]
     ended = subprocess.run(words, cwd=PROJECT, capture_output=True, text=True, check=False)
     assert ended.returncode == 0, ended.stdout + ended.stderr
 
 
 @pytest.mark.slow
-@each_version
-def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team: ProcessOrg) -> None:
+@each_upgradable_version
+def test_a_saved_coordinator_and_agent_home_can_finish_the_open_release(
+    frozen: Path, team: ProcessOrg
+) -> None:
     thaw(frozen, team)
     shutil.copytree(frozen / "consumer", team.computer("consumer"), dirs_exist_ok=True)
     team.build("1.2")
@@ -90,9 +98,11 @@ def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team
 
 
 @pytest.mark.slow
-@each_version
-def test_its_postgresql_dump_is_served(frozen: Path, team: ProcessOrg, postgresql_url: str) -> None:
-    """Only read: the server's clock cannot be set back to that day."""
+@each_upgradable_version
+def test_a_coordinator_serves_the_saved_postgresql_dump(
+    frozen: Path, team: ProcessOrg, postgresql_url: str
+) -> None:
+    """This test only reads, because the database server's clock cannot be set back to the fixtures' date."""
     import psycopg
 
     with psycopg.connect(postgresql_url) as connection:

@@ -13,7 +13,7 @@ from quorumseal.cli.main import main
 from quorumseal.error_messages import explain_to_member
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
-from tests.compatibility.frozen import FROZEN, soon_after, thaw
+from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, token_of
 from tests.harness.process_org import ProcessOrg
 
@@ -39,7 +39,7 @@ def test_a_file_of_a_later_format_says_what_to_install(
 def test_a_home_of_a_later_version_is_left_as_it_is(
     name: str, old: str, new: str, team: ProcessOrg, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    _, home = thaw(FROZEN[0], team)
+    _, home = thaw(UPGRADABLE[0], team)
     ReplicaDatabase(AgentHome(home)).close()  # A later version would already have migrated the replica.
     (home / name).write_text((home / name).read_text().replace(old, new, 1))
     before = contents_of(home)
