@@ -25,6 +25,7 @@ _DASHBOARD: Final = ROOT / "quorumseal_addons/dashboard/static"
 _SEARCH: Final = tomllib.loads((ROOT / "scripts/site_search.toml").read_text())
 _PICTURES: Final = (".png", ".svg")
 _CODE_OR_LINK: Final = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?![a-z]+:)([^)\s#]+)[^)\s]*\)")
+_TITLE: Final = re.compile(r"(?m)^# (.+)")
 _UNSEARCHED: Final = "---\nsearch:\n  exclude: true\n---\n"
 _OVERVIEWS: Final = {
     "How-to guides": ("docs/how-to/index.md", "Each guide gives the steps for one task."),
@@ -67,12 +68,12 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
 
 def on_page_markdown(markdown: str, *, page: Page, **_: object) -> str:
-    """Give a page its search weight and keywords."""
+    """Give a page its search weight and keywords, and make it start with its title."""
     name = page.file.src_uri
     weight = next(weight for prefix, weight in _SEARCH["weights"].items() if name.startswith(prefix))
     page.meta.setdefault("search", {"boost": weight, "exclude": not weight})
     page.meta["tags"] = [_SEARCH["keywords"].get(name, "")]
-    return markdown
+    return re.sub(r"(?s)\A\s*<!--.*?-->\s*", "", markdown)  # MkDocs misses a title that follows a comment.
 
 
 def on_post_page(output: str, **_: object) -> str:
@@ -90,8 +91,7 @@ def _list_pages(entries: list[Any], pages: dict[str, str]) -> Iterator[str]:
     """Yield the Markdown lines that link to the pages in a section of the navigation."""
     for entry in entries:
         if isinstance(entry, str):
-            title = pages[entry].partition("\n")[0].removeprefix("# ")
-            yield f"* [{title}](../../{entry})"
+            yield f"* [{_TITLE.findall(pages[entry])[0]}](../../{entry})"
             continue
         for title, inside in entry.items():
             if isinstance(inside, str):

@@ -23,7 +23,7 @@ function buildIndex(documents) {
   }))
   const builder = new lunr.Builder()
   builder.pipeline.add(lunr.stopWordFilter, lunr.stemmer)
-  builder.b(0.4) // A short section gets only a small advantage over a long one.
+  builder.b(0) // Ignore lengths. Most sections have no page title, so every page title would count as very long.
   for (const [field, boost] of Object.entries(FIELD_WEIGHTS)) builder.field(field, {boost})
   sections.forEach(({location, page, title, text, tags}, id) => builder.add({
     id, text: wordsIn(text),
