@@ -11,7 +11,7 @@ for (const block of document.querySelectorAll('.language-console')) {
 // On a phone, site.css shows each row of a table as a card, in which each cell needs its column's heading.
 for (const table of document.querySelectorAll('.md-typeset table')) {
   const headings = [...table.querySelectorAll('th')].map(heading => heading.textContent)
-  if (headings.length < 3) continue
+  if (headings.length == 2 && /^(Description|Meaning)$/.test(headings[1])) continue
   for (const cell of table.querySelectorAll('td')) cell.dataset.label = headings[cell.cellIndex]
 }
 
