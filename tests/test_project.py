@@ -163,3 +163,12 @@ def test_each_attack_of_the_threat_model_names_tests_that_exist() -> None:
     assert len(named) > 100
     assert all(named)
     assert {name for row in named for name in row} - set(re.findall(r"def (test_\w+)", sources)) == set()
+
+
+def test_the_page_of_limitations_has_at_most_twenty_short_entries_that_each_give_advice() -> None:
+    """A longer page hides the serious limitations. Minor ones belong in the guide for their feature."""
+    entries = re.split(r"(?m)^#{2,} ", (ROOT / "docs/explanation/limitations.md").read_text())[1:]
+    assert 0 < len(entries) <= 20
+    for entry in entries:
+        assert len(entry.split()) <= 160, entry
+        assert "**What you can do:**" in entry, entry

@@ -302,7 +302,7 @@ def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Sit
     given = site.pack(site.release())
     site.org.release(action="revoke", artifacts=())
     assert site.refuse(given, lambda: now() + 90 * MINUTE).code == "status.stale"
-    assert site.sign(given)["widget.exe"] == b"MZ+signed"  # docs/explanation/limitations.md
+    assert site.sign(given)["widget.exe"] == b"MZ+signed"  # See "Limits" in the platform signing guide.
 
 
 @pytest.mark.parametrize("new_root", [None, replace(ROOT, quorum=(need("root", 1),))], ids=["policy", "root"])
