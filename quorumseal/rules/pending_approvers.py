@@ -72,14 +72,10 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     return invited if has_enough_reviewers or not with_agents else with_agents
 
 
-def find_passkey_link(name: str, ceremony: CeremonyState, state: LogState) -> str | None:
-    """Return the URL of the page on which a signer can decide with a passkey, or None if they have none.
-
-    Anyone who has this URL can read the request's findings.
-    """
+def find_passkey_page(name: str, ceremony: CeremonyState, state: LogState) -> str | None:
+    """Return the origin of the page on which a signer can decide with a passkey, if they have one."""
     keys = (key for signer in ceremony.policy.signers if signer.name == name for key in signer.keys)
-    page = next((key.application for key in keys if key.is_passkey and key.id not in state.blocked), None)
-    return page and f"{page}/#{ceremony.request.digest.removeprefix('sha256:')}/{name}"
+    return next((key.application for key in keys if key.is_passkey and key.id not in state.blocked), None)
 
 
 def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:

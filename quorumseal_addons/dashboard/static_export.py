@@ -37,7 +37,7 @@ class PackPages:
         """Return the file name and the content of a release's page."""
         view, row = ReleaseView(record), row_of(record)
         self._rows[view.name] = row
-        return self._frame.address_of(row), render("release", self._frame, page=view, passkeys={})
+        return self._frame.address_of(row), render("release", self._frame, page=view)
 
     def find_row(self, release: str) -> ReleaseRow | None:
         """Return the list row for ``PRODUCT@VERSION``, or None if that release's page was not rendered."""

@@ -17,6 +17,7 @@ from typing import Final
 
 from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
+from quorumseal.addon_api.passkey_links import passkey_link
 from quorumseal.addon_api.release_scans import (
     MAX_BACKLOG_ITEMS,
     MAX_PAGE_RELEASES,
@@ -280,7 +281,8 @@ class ChannelDispatcher:
             is_reminder = all(_marks(notification, name)[0] in sent for name in names)
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, name)[1] for name in names)
-            to_decide = notification.phone_links.get(names[0]) if self._channel.is_personal else None
+            page = notification.phone_pages.get(names[0]) if self._channel.is_personal else None
+            to_decide = page and passkey_link(self._host, page, notification.about, names[0])
             yield Message(
                 id=sha256(organisation.encode() + marks).hexdigest(),
                 organisation=organisation,

@@ -44,8 +44,8 @@ class Notification(Frozen, kw_only=True):
     """The body text. A Slack message contains only the first paragraph."""
     command: str = ""
     """A suggested command, for the recipients who have an agent."""
-    phone_links: Mapping[str, str] = field(default_factory=dict)
-    """Approval links by recipient. A link gives access to the findings, so shared channels never get one."""
+    phone_pages: Mapping[str, str] = field(default_factory=dict)
+    """Approval pages by recipient. A link to one gives access to findings, so shared channels get none."""
 
 
 class Message(Frozen):

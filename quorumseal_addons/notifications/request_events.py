@@ -15,7 +15,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_state import LogState
-from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_link
+from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page
 from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.rules.statement_notes import Reminder
 from quorumseal.terminal.formatting import count_text, names_text
@@ -116,7 +116,7 @@ class RequestEvents:
                 f"The request {missing_text(request, Viewer())}.",
             ),
             command=self._command("review"),
-            phone_links=self._phone_links([name]),
+            phone_pages=self._phone_pages([name]),
         )
 
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
@@ -142,7 +142,7 @@ class RequestEvents:
             subject=f"Break-glass: {self._name} {predicate}",
             paragraphs=("\n".join([intro, *describe_approvals(request)]), *advice, *expiry),
             command=self._command("review"),
-            phone_links=self._phone_links(to),
+            phone_pages=self._phone_pages(to),
         )
 
     def _unanswered_notice(self) -> Notification:
@@ -173,9 +173,9 @@ class RequestEvents:
             command=f"quorumseal show {self._ceremony.release}",
         )
 
-    def _phone_links(self, names: Iterable[str]) -> dict[str, str]:
+    def _phone_pages(self, names: Iterable[str]) -> dict[str, str]:
         return {
-            name: link for name in names if (link := find_passkey_link(name, self._ceremony, self._state))
+            name: page for name in names if (page := find_passkey_page(name, self._ceremony, self._state))
         }
 
     def _requester(self) -> str:

@@ -5,6 +5,7 @@ import asyncio
 import socket
 import stat
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,10 +17,11 @@ from starlette.responses import PlainTextResponse
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal_addons.dashboard import service
 from quorumseal_addons.dashboard.settings import DashboardSettings, read_dashboard_settings
-from quorumseal_addons.dashboard.web import server
+from quorumseal_addons.dashboard.web import cpu_budget, server
 from quorumseal_addons.dashboard.web.app import HEADERS
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
 from tests.dashboard.harness import DashboardHarness, FakeHost
+from tests.harness.database_org import eventually
 
 PROXY = 'url = "https://audit.acme.example"\n'
 
@@ -118,7 +120,7 @@ def test_an_unforeseen_error_is_shown_without_its_reason(
 
 
 def test_pages_that_take_too_long_or_are_too_many_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name, value in {"MAX_THREADS": 1, "MAX_WAITING_PAGES": 0, "MAX_PAGE_SECONDS": 0.01}.items():
+    for name, value in {"MAX_WAITING_PAGES": 0, "MAX_PAGE_SECONDS": 0.01}.items():
         monkeypatch.setattr(f"quorumseal_addons.dashboard.web.render_pool.{name}", value)
 
     async def ask() -> list[str]:
@@ -132,6 +134,58 @@ def test_pages_that_take_too_long_or_are_too_many_are_refused(monkeypatch: pytes
         return codes
 
     assert asyncio.run(ask()) == [BUSY, BUSY]
+
+
+class FakeClocks:
+    """Replaces the ``time`` module with clocks that advance only when a test works or sleeps."""
+
+    def __init__(self) -> None:
+        self.cpu = self.wall = 0.0
+
+    def thread_time(self) -> float:
+        return self.cpu
+
+    def monotonic(self) -> float:
+        return self.wall
+
+    def sleep(self, seconds: float) -> None:
+        self.wall += seconds
+
+
+@pytest.mark.parametrize("cost", [0.01, 2.0])
+def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(
+    cost: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cpu_budget, "time", clocks := FakeClocks())
+    budget = cpu_budget.CpuBudget()
+    clocks.sleep(86_400)  # A quiet day must not buy a longer burst.
+    while clocks.cpu < 100:
+        budget.wait()
+        if clocks.cpu < cpu_budget.MAX_BURST_SECONDS:
+            assert clocks.wall - 86_400 == pytest.approx(clocks.cpu, abs=1e-3)
+        clocks.cpu += cost
+        clocks.wall += cost
+    budget.wait()
+    allowed = cpu_budget.MAX_BURST_SECONDS + (clocks.wall - 86_400) * cpu_budget.MAX_CPU_SHARE
+    assert clocks.cpu == pytest.approx(allowed)
+
+
+def test_every_thread_that_a_flood_reaches_is_budgeted_and_pages_share_one_connection(
+    month: DashboardHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    budgeted, readers, log = set[threading.Thread](), set[threading.Thread](), FakeHost.log
+
+    def read_log(host: FakeHost) -> Any:
+        readers.add(threading.current_thread())
+        return log(host)
+
+    monkeypatch.setattr(cpu_budget.CpuBudget, "wait", lambda _: budgeted.add(threading.current_thread()))
+    monkeypatch.setattr(FakeHost, "log", read_log)
+    with ThreadPoolExecutor(8) as flood:
+        assert {answer.status for answer in flood.map(month.get, ["/releases"] * 16)} == {200}
+    assert len(readers) == 1
+    assert readers <= budgeted
+    eventually(lambda: any(thread.name == "dashboard" for thread in set(budgeted)))  # The event loop.
 
 
 def test_three_hundred_half_sent_requests_keep_no_reader_from_the_pages(month: DashboardHarness) -> None:

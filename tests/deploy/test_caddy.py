@@ -53,7 +53,7 @@ def test_bundles_are_public_and_the_dashboard_needs_the_password(deployment: Dep
             assert fetch(path).status in (401, 404), path
 
         origin = {"Origin": APPROVAL_PAGE}
-        unknown = fetch(f"/phone/requests/{'0' * 64}/alice", headers=origin)
+        unknown = fetch(f"/phone/requests/{'0' * 64}/alice", headers=origin, body=b'{"token":""}')
         assert json.loads(unknown.body) == {"code": "phone.not_asked"}
         assert unknown.headers["Access-Control-Allow-Origin"] == APPROVAL_PAGE
         posted = fetch("/phone/decisions", headers=origin, body=b"[" * 100)

@@ -16,6 +16,7 @@ from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult, Envelope
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.addon_api.passkey_links import passkey_link
 from quorumseal.errors import UserFacingError
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_state import LogState
@@ -78,6 +79,9 @@ class NotificationHarness(OrgWithFindings):
             )
             for subject in subjects
         }
+
+    def phone_link(self, request: str, name: str) -> str:
+        return passkey_link(cast(SubscriberHost, self.host), "https://approve.acme.example", request, name)
 
     def message(self, name: str) -> Message:
         (found,) = (message for message in self.inbox.messages if name in message.to)

@@ -64,7 +64,7 @@ def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they
         "  - another warning (open the request for details)",
     ]
     assert "lure" not in repr(message).lower()
-    assert (message.link or "").endswith(f"/#{asked.digest.removeprefix('sha256:')}/erin")
+    assert message.link == org.phone_link(asked.digest, "erin")
     assert not message.command
 
 
@@ -308,7 +308,7 @@ def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_i
     assert org.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
     resumed = org.approve(org.resume(request), "alice bob")
     org.told()
-    assert (org.message("erin").link or "").endswith(f"/#{resumed.digest.removeprefix('sha256:')}/erin")
+    assert org.message("erin").link == org.phone_link(resumed.digest, "erin")
 
 
 def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_it() -> None:

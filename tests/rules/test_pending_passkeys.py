@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_link
+from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page
 from tests.harness.documents import need, rule, signer
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, InMemoryOrg
 
@@ -37,7 +37,7 @@ def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
 def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:
     org = org_of(1)
     ceremony_state = org.ceremony_state_of(org.submit_request())
-    link = f"https://approve.acme.example/#{ceremony_state.request.digest[7:]}/pia"
-    assert [find_passkey_link(name, ceremony_state, org.state) for name in ("pia", "alice")] == [link, None]
+    page = "https://approve.acme.example"
+    assert [find_passkey_page(name, ceremony_state, org.state) for name in ("pia", "alice")] == [page, None]
     org.block("pia", "alice bob")
-    assert find_passkey_link("pia", ceremony_state, org.state) is None
+    assert find_passkey_page("pia", ceremony_state, org.state) is None

@@ -8,11 +8,12 @@ The functions that implement the endpoints block, so they run in threads.
 """
 
 import asyncio
+import hmac
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from http import HTTPStatus
-from typing import Annotated, Final, TypeAlias, cast
+from typing import Annotated, Final, TypeAlias, TypeVar, cast
 
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
@@ -22,11 +23,12 @@ from starlette.routing import Route
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.passkey_host import PasskeyHost
+from quorumseal.addon_api.passkey_links import link_token
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, encode_base64
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
@@ -44,6 +46,7 @@ from quorumseal.rules.policy_lookup import load_policy
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.statement_checks import find_decided_request
+from quorumseal.rules.statement_notes import DecisionNotes, decision_notes
 from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
@@ -63,6 +66,7 @@ MAX_ENROLLMENT_BYTES: Final = 8 << 10
 """An enrollment names its own keys, so it must be parsed before its signatures can be verified."""
 
 Answer: TypeAlias = dict[str, JsonValue]
+_Body = TypeVar("_Body", bound=JsonObject)
 
 
 class SignedSubmission(JsonObject):
@@ -72,18 +76,26 @@ class SignedSubmission(JsonObject):
     attachments: Annotated[tuple[Base64, ...], Bounds(0, 2)]
 
 
-def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answer:
+class LinkToken(JsonObject):
+    """The body with which the page reads a request. A token in the URL would end up in the proxy's logs."""
+
+    token: str
+
+
+def read_request(host: PasskeyHost, page: str, request: str, name: str, body: bytes) -> Answer:
     """Return a request's signed documents and its status. The approval page can verify only the documents.
 
-    The request's digest acts as an access token, because only notification links contain the digest of an
-    open request. A published bundle reveals the digest, so attachments are not returned after a request ends.
+    Links remain in mailboxes, so after a request ends, its link reveals only the reasons for rejections.
 
     Args:
         host: The coordinator.
         page: The origin of the approval page.
         request: The digest of the request.
         name: The approver, who must have an unblocked passkey for that origin.
+        body: The token from the approver's link, as a ``LinkToken``.
     """
+    token = _read_json(body, LinkToken).token
+    require(hmac.compare_digest(token.encode(), link_token(host, request, name).encode()), NOT_ASKED)
     with host.log() as (state, history):
         ceremony = _find_ceremony(request, state, history)
         signers = ceremony.ceremony.policy.signers
@@ -94,7 +106,7 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony.request.policy).signed
         status = "open" if record.is_open else _final_status_of(ceremony, host, state, history)
-    attachments = host.attachments(digests_to_read([ceremony])) if record.is_open else {}
+    attachments = host.attachments(digests_to_read([ceremony]) if record.is_open else _objections(ceremony))
     decisions = (
         read_body(logged.entry, Envelope).to_json()
         for logged, decision in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False)
@@ -111,7 +123,30 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
         "ratifies": record.ratifies,
         "missing": record.missing,
         "pending_approvers": [*record.pending_approvers],
+        "has_twin": any(_is_twin(other, ceremony, name) for other in state.open_ceremonies.values()),
     }
+
+
+def _objections(ceremony: CeremonyState) -> set[str]:
+    """Return the digests of the reasons that signers gave for rejecting a request."""
+    decisions = (signed.decision for signed in ceremony.decisions)
+    notes = (decision_notes(decision) for decision in decisions if isinstance(decision, Rejection))
+    return {note.reason for note in notes if isinstance(note, DecisionNotes) and note.reason}
+
+
+def _is_twin(other: CeremonyState, ceremony: CeremonyState, name: str) -> bool:
+    """Return whether another request could have the same effect, and the signer has not rejected it.
+
+    A requester can open two such requests, and hope that the signer takes the second notification for a
+    duplicate. The page therefore never lets a signer believe that one rejection has settled the matter.
+    """
+    decisions = (signed.decision for signed in other.decisions)
+    return (
+        other.request.digest != ceremony.request.digest
+        and other.release.lower() == ceremony.release.lower()
+        and other.request.action.releases == ceremony.request.action.releases
+        and not any(isinstance(decision, Rejection) and decision.signer == name for decision in decisions)
+    )
 
 
 def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
@@ -121,7 +156,7 @@ def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
     is already in the log is not passed to the log writer again, because anyone can copy a decision from a
     public bundle.
     """
-    sent = _read_signed(body)
+    sent = _read_json(body, SignedSubmission)
     envelope = sent.envelope
     with host.log() as (state, history):
         signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
@@ -142,7 +177,7 @@ def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
 def take_enrollment(host: PasskeyHost, body: bytes) -> Answer:
     """Submit the enrollment of a new passkey, which must also be signed with the key of an invitation."""
     require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
-    envelope = _read_signed(body).envelope
+    envelope = _read_json(body, SignedSubmission).envelope
     enrollment = open_enrollment(envelope)
     require(enrollment.agent_key is None, "enrollment.keys")
     try:
@@ -154,7 +189,7 @@ def take_enrollment(host: PasskeyHost, body: bytes) -> Answer:
     return {}
 
 
-def _read_signed(body: bytes) -> SignedSubmission:
+def _read_json(body: bytes, kind: type[_Body]) -> _Body:
     """Parse an unauthenticated request body.
 
     The cost of strict JSON parsing depends on the number of values, far more than on the number of bytes.
@@ -162,7 +197,7 @@ def _read_signed(body: bytes) -> SignedSubmission:
     from arriving.
     """
     require(sum(map(body.count, (b",", b"[", b"{"))) <= MAX_BODY_VALUES, TOO_LARGE)
-    return read_object(body, SignedSubmission)
+    return read_object(body, kind)
 
 
 def _find_ceremony(request: str, state: LogState, history: LogHistory) -> CeremonyState:
@@ -196,8 +231,8 @@ def routes(subscriber_host: SubscriberHost, settings: DashboardSettings, threads
         return []
     host = cast("PasskeyHost", subscriber_host)  # The coordinator's host object implements both protocols.
     endpoints: dict[tuple[str, str], _Handler] = {
-        ("GET", "requests/{digest}/{name}"): lambda path, _: read_request(
-            host, page, f"sha256:{path['digest']}", path["name"]
+        ("POST", "requests/{digest}/{name}"): lambda path, body: read_request(
+            host, page, f"sha256:{path['digest']}", path["name"], body
         ),
         ("POST", "decisions"): lambda _, body: take_decision(host, page, body),
         ("GET", "invitations/{key}"): lambda path, _: check_invitation(host, f"sha256:{path['key']}"),

@@ -6,5 +6,5 @@ middleware that rejects unexpected hosts, paths, and methods. The application ma
 ``handlers``, which reads the log through ``queries`` and runs in a thread of ``render_pool``.
 
 The dashboard runs inside the coordinator's process, so each of these layers limits the resources that a
-visitor can use.
+visitor can use. ``cpu_budget`` limits the CPU time of every thread, however cheap or expensive a request is.
 """

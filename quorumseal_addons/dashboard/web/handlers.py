@@ -15,7 +15,6 @@ from quorumseal.policy_text.formatting import format_log_verification_code, unco
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.key_blocks import all_blocks
-from quorumseal.rules.pending_approvers import find_passkey_link
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 from quorumseal_addons.dashboard.rendering import PageLayout, render
@@ -93,16 +92,8 @@ class PageHandlers:
         return self._page("search", query=query, rows=rows, most=MAX_RELEASES)
 
     def release(self) -> Response:
-        """Render a release. Approval links reveal excerpts from files, so they require a sign-in proxy."""
-        record, state = self._record(), self._snapshot.state
-        passkeys = {
-            step.request: {
-                name: link for name in step.signers if (link := find_passkey_link(name, ceremony, state))
-            }
-            for step in record.next_steps
-            if self._settings.behind_sign_in and (ceremony := state.open_ceremonies.get(step.request or ""))
-        }
-        return self._page("release", page=ReleaseView(record), passkeys=passkeys)
+        """Render a release. It has no approval links, because any reader could use or forward them."""
+        return self._page("release", page=ReleaseView(self._record()))
 
     def bundle(self) -> Response:
         """Return a release's published bundle as a download."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A thread pool that limits the resources that HTTP requests can use."""
+"""A worker thread with a queue, which limits the resources that HTTP requests can use."""
 
 import asyncio
 from collections.abc import Callable
@@ -7,39 +7,46 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Final, TypeVar
 
 from quorumseal.errors import QuorumsealError
+from quorumseal_addons.dashboard.web.cpu_budget import CpuBudget
 
 BUSY: Final = "dashboard.busy"
-MAX_THREADS: Final = 3
 MAX_WAITING_PAGES: Final = 32
 MAX_PAGE_SECONDS: Final = 10.0
 _Result = TypeVar("_Result")
 
 
 class RenderPool:
-    """Runs a limited number of blocking handlers at once, each with a timeout.
+    """Runs blocking handlers one at a time, each with a timeout, within a CPU budget.
 
+    A pool has only one thread, so a flood can occupy only one of the database connections that agents need.
     After a timeout, the client gets an error, but the thread remains busy until the handler returns.
     """
 
     def __init__(self) -> None:
-        self._pool = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="dashboard")
-        self._busy = 0
+        self._pool = ThreadPoolExecutor(1, thread_name_prefix="dashboard")
+        self._busy, self._budget = 0, CpuBudget()
 
     async def run(self, work: Callable[[], _Result]) -> _Result:
         """Run a function in a thread. Raise a ``BUSY`` error if the queue is full or the call times out."""
-        if self._busy >= MAX_THREADS + MAX_WAITING_PAGES:
+        if self._busy > MAX_WAITING_PAGES:
             raise QuorumsealError(BUSY)
         self._busy += 1
-        done = asyncio.get_running_loop().run_in_executor(self._pool, work)
+        queued = self._pool.submit(self._run_within_budget, work)
+        done = asyncio.wrap_future(queued)
         done.add_done_callback(self._finish)
         await asyncio.wait([done], timeout=MAX_PAGE_SECONDS)
         if not done.done():
+            queued.cancel()  # If the call has not started, do not spend the budget on it.
             raise QuorumsealError(BUSY)
         return done.result()
 
     def close(self) -> None:
         """Cancel the queued calls, and wait for the running calls to finish."""
         self._pool.shutdown(cancel_futures=True)
+
+    def _run_within_budget(self, work: Callable[[], _Result]) -> _Result:
+        self._budget.wait()
+        return work()
 
     def _finish(self, done: asyncio.Future[_Result]) -> None:
         self._busy -= 1

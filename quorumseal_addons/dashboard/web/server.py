@@ -16,6 +16,7 @@ from uvicorn import Config, Server
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from quorumseal.errors import UserFacingError
+from quorumseal_addons.dashboard.web.cpu_budget import CpuBudget
 
 logging.getLogger("uvicorn").setLevel(logging.WARNING)  # The dashboard service logs the URL itself.
 MAX_CONNECTIONS: Final = 256
@@ -67,6 +68,18 @@ class BrowserConnection(H11Protocol):
         self.handle_events()
 
 
+class _BudgetedServer(Server):
+    """A uvicorn server with a CPU budget, because even parsing and refusing requests takes CPU time."""
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self._budget = CpuBudget()
+
+    async def on_tick(self, counter: int) -> bool:
+        self._budget.wait()  # This blocks the event loop on purpose. Uvicorn calls it ten times per second.
+        return await super().on_tick(counter)
+
+
 class DashboardServer:
     """Serves an ASGI application over plain HTTP, from the call of ``start`` until the call of ``close``."""
 
@@ -74,7 +87,7 @@ class DashboardServer:
         self._path = Path(listen) if listen.startswith("/") else None
         self._listen = listen
         self._socket = _bind(listen)
-        self._server = Server(
+        self._server = _BudgetedServer(
             Config(
                 app,
                 http=BrowserConnection,

@@ -70,7 +70,8 @@ def _device(chromium: Browser, acme: PhoneHarness) -> PhoneBrowser:
 
 
 @pytest.fixture
-def phone(_device: PhoneBrowser) -> PhoneBrowser:
+def phone(_device: PhoneBrowser, acme: PhoneHarness) -> PhoneBrowser:
     """The simulated phone, reset so that it has only pia's passkey."""
     _device.reset()
+    _device.org = acme
     return _device

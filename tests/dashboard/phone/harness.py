@@ -5,6 +5,7 @@ A release needs two engineers and pia, who has only her phone.  Two engineers ca
 """
 
 import os
+import re
 from base64 import b64encode
 from collections.abc import Callable
 from contextlib import closing
@@ -18,6 +19,7 @@ from playwright.sync_api import Browser, Route
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.passkey_links import passkey_link
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding, write_findings
@@ -32,6 +34,7 @@ from quorumseal_addons.dashboard.web.app import make_app
 from quorumseal_addons.dashboard.web.server import DashboardServer
 from tests.dashboard.browsers import ChromiumTab
 from tests.harness.authenticators import PAGE
+from tests.harness.database_org import eventually
 from tests.harness.documents import (
     DAY,
     approval,
@@ -47,6 +50,7 @@ from tests.harness.documents import (
 from tests.harness.grpc_org import GrpcOrg, now
 from tests.harness.in_memory_org import POLICY, SETTINGS, first_proposal
 from tests.harness.keys import secret
+from tests.notifications.harness import MailReceiver
 
 SCRIPT: Final = Finding(
     code="install-script",
@@ -68,6 +72,17 @@ _TWO: Final = (need("engineering"), need("product"))
 
 def attach(content: bytes | str) -> Attachment:
     return Attachment.of(content.encode() if isinstance(content, str) else content, salt=os.urandom(16))
+
+
+def emailed_link(receiver: MailReceiver, name: str, subject: str) -> str:
+    """Wait for an email to a person whose subject contains the given text, and return its approval link."""
+
+    def links() -> list[str]:
+        mails = (mail for mail in receiver.mails if name in mail["To"] and subject in mail["Subject"])
+        return [link for mail in mails for link in re.findall(r"\S+/#\S+", mail.get_content())]
+
+    eventually(lambda: bool(links()))
+    return links()[-1]
 
 
 class PhoneHarness(GrpcOrg):
@@ -131,8 +146,13 @@ class PhoneHarness(GrpcOrg):
             self.host.submit(approval(label, asked, now(), "engineering", notes=notes.to_json()), attached)
         return asked
 
-    def refuse(self, asked: Request, by: str) -> None:
-        self.host.submit(rejection(by, asked, now(), "engineering"), [])
+    def refuse(self, asked: Request, by: str, why: str = "No.", role: str = "engineering") -> None:
+        notes = DecisionNotes(reason=(reason := attach(why)).digest).to_json()
+        self.host.submit(rejection(by, asked, now(), role, notes=notes), [reason])
+
+    def link_to(self, digest: str, name: str = "pia") -> str:
+        """Return the link that a person's notification about a request would contain."""
+        return passkey_link(self.host, PAGE, digest, name)
 
     def calm(self) -> Request:
         return self.look(self.start(), "alice bob", CHANGED)
@@ -161,6 +181,9 @@ class PhoneHarness(GrpcOrg):
 
 class PhoneBrowser:
     """Drives the approval page as a user would."""
+
+    org: PhoneHarness
+    """The organization that issues the link when ``open`` is given a request."""
 
     def __init__(self, browser: Browser, coordinator: str) -> None:
         self.context = browser.new_context(viewport={"width": 390, "height": 844}, has_touch=True)
@@ -212,7 +235,7 @@ class PhoneBrowser:
 
     def open(self, link: Request | str) -> str:
         """Open a link, or pia's link for a request, and return the page's heading."""
-        link = link if isinstance(link, str) else f"{PAGE}/#{link.digest[7:]}/pia"
+        link = link if isinstance(link, str) else self.org.link_to(link.digest)
         self.page.goto(link.replace("/#", f"/?{os.urandom(4).hex()}#", 1))  # so that it loads anew
         return self.page.locator("h1:not(:text('Loading'))").inner_text()
 

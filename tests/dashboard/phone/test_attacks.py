@@ -111,7 +111,7 @@ def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
     said = {"request": {"payload": b64encode(payload).decode()}}
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
-    assert phone.open(f"{PAGE}/#{digest_of(payload)[7:]}/pia") == "Cannot open this link"
+    assert phone.open(acme.link_to(digest_of(payload))) == "Cannot open this link"
     assert says in phone.words
 
 
@@ -189,7 +189,9 @@ def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
     acme.look(asked, "alice", *(replace(CHANGED, says=f"fact {number}") for number in range(40)))
     acme.look(asked, "bob", FAILED, Finding(code="binary", mark=Severity.UNKNOWN, says="1 file was not read"))
     phone.open(asked)
-    assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1", "Fine")] == [1, 1, 0, 0]
+    assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1")] == [1, 1, 0]
+    assert phone.words.index("was not read") < phone.words.index("Fine")
+    assert phone.words.count("Fine") == 50
     phone.tap("Approve anyway…", "Warnings that you accept")
     phone.tap("Accept 2 warnings and approve", "You approved")
     assert acme.despite(asked) == {"tests-failed", "disagreement"}
@@ -217,10 +219,36 @@ def test_no_link_can_name_another_relay_and_the_page_can_call_none(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     other = f"http://localhost:{acme.port}"
-    assert phone.open(f"{PAGE}/#{other}/{acme.start().digest[7:]}/pia") == "Cannot open this link"
+    assert phone.open(acme.link_to(acme.start().digest).replace("#", f"#{other}/")) == "Cannot open this link"
     call = "url => fetch(url, {mode: 'cors'}).then(() => 'called', () => 'forbidden')"
     tried = [phone.page.evaluate(call, f"{url}/phone/invitations/0") for url in (acme.url, other)]
     assert tried == ["called", "forbidden"]
+
+
+def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    real = acme.start("break-glass")
+    decoy = acme.start(version=real.version)
+    for link in (
+        f"{PAGE}/#{decoy.digest[7:]}/pia",
+        acme.link_to(real.digest).replace(real.digest[7:], decoy.digest[7:]),
+        acme.link_to(decoy.digest, "quinn").replace("quinn", "pia"),
+    ):
+        assert (phone.open(link), phone.buttons) == ("Cannot open this link", [])
+
+
+def test_rejecting_a_decoy_request_warns_that_its_twin_is_still_open(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    real = acme.start("break-glass", "7.0-RC")
+    decoy, twin = acme.start(version="7.0-rc"), "Another request for widget 7.0-rc is open"
+    phone.open(decoy)
+    assert twin in phone.words
+    phone.tap("Reject…", "You cannot undo a rejection")
+    phone.write("No.")
+    phone.tap("Reject", "You sent your rejection")
+    assert twin in phone.words
+    phone.open(real)
+    assert "Another request" not in phone.words
 
 
 def test_after_a_dropped_rejection_the_page_has_promised_nothing(
@@ -261,9 +289,7 @@ def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
 
 
 def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    framing = (
-        f'<iframe src="{PAGE}/#{acme.calm().digest[7:]}/pia" allow="publickey-credentials-get"></iframe>'
-    )
+    framing = f'<iframe src="{acme.link_to(acme.calm().digest)}" allow="publickey-credentials-get"></iframe>'
     phone.page.route(
         "https://evil.example/", lambda route: route.fulfill(body=framing, content_type="text/html")
     )

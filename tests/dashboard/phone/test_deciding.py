@@ -8,10 +8,13 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
 from playwright.sync_api import Route
 
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import ReleaseState
+from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason, load_ceremony
 from quorumseal.rules.release_validity import Validity
 from quorumseal_addons.dashboard.phone.page_file import write_page
+from quorumseal_addons.inspect.findings import NOT_ASSESSED
 from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import approval, names
@@ -41,7 +44,7 @@ def test_the_record_says_despite_which_warnings_a_phone_approved(
     assert (
         "2 warnings Talk to the requester before you approve. alice and bob approved anyway." in phone.words
     )
-    assert ("tls: rejects an expired" in phone.words, "All green" in phone.words) == (True, False)
+    assert phone.words.index("tls: rejects an expired") < phone.words.index("All green")
     phone.tap("Approve anyway…", "Warnings that you accept")
     assert phone.tap("Accept 2 warnings and approve") == "Enter a reason."
     phone.write("Called alice.")
@@ -50,6 +53,50 @@ def test_the_record_says_despite_which_warnings_a_phone_approved(
     signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
     assert signed[SCRIPT.says] == ("alice", "bob", "pia")
     assert signed["Reviewed on a phone, which showed the findings of alice and bob"] == ("pia",)
+
+
+@pytest.mark.parametrize("action", ["release", "break-glass"])
+@pytest.mark.parametrize("warnings", [(), (SCRIPT,)])
+def test_the_page_shows_passed_tests_and_reasons_and_states_its_disclaimer_once(
+    action: str, warnings: tuple[Finding, ...], acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    passed = Finding(code="tests", mark=Severity.CLAIM, says="412 tests passed")
+    asked = acme.start(action, why="Fixes logins.")
+    phone.open(acme.look(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
+    assert (passed.says in phone.words, phone.words.count(NOT_ASSESSED.says)) == (True, 1)
+    quoted = [text.strip() for text in phone.page.locator(".theirs:visible").all_inner_texts()]
+    assert {"Fixes logins.", "I read the diff."} <= set(quoted)
+
+
+def test_the_page_names_the_checks_that_a_colleague_signed(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    asked = acme.start()
+    acme.host.submit(approval("alice", asked, now(), "engineering", checks=names("scan")), [])
+    phone.open(asked)
+    assert "alice engineering · checks passed: scan" in phone.words
+
+
+def test_a_break_glass_reason_comes_first_but_cannot_push_the_warnings_off_the_screen(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.look(acme.start("break-glass", why="Logins fail.\n" * 300), "alice bob", SCRIPT))
+    order = [phone.words.index(text) for text in ("Logins fail.", "Emergency release", SCRIPT.says)]
+    assert order == sorted(order)
+    box = phone.page.get_by_text(SCRIPT.says).bounding_box()
+    assert box is not None
+    assert box["y"] < 600
+    phone.page.get_by_text("Full reason").click()
+    assert phone.words.count("Logins fail.") > 300
+
+
+def test_the_reason_for_a_rejection_is_shown_even_after_it_ended_the_request(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    acme.refuse(asked := acme.calm(), "erin", "It breaks the upgrade.")
+    phone.open(asked)
+    assert "erin rejected It breaks the upgrade." in phone.words
+    acme.refuse(asked, "quinn/phone", "Legal has not agreed.", "product")
+    assert phone.open(asked).startswith("No decision is needed")
+    assert "Legal has not agreed." in phone.words
 
 
 @pytest.mark.parametrize("key", ["alice/stick", "alice/p256", "alice/p256-stick"])
@@ -106,7 +153,7 @@ def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> 
     with PhoneHarness(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
         broken = acme.look(acme.start("break-glass"), "alice bob")
         asked = acme.look(acme.start(version=broken.version), "alice bob")
-        phone.hosted = write_page(acme.url)
+        phone.hosted, phone.org = write_page(acme.url), acme
         phone.open(asked)
         assert "ratifies a break-glass" in phone.words
         phone.tap("Approve", "You approved")

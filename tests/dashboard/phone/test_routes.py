@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from coordinator.membership.operator_changes import invite
+from quorumseal.addon_api.passkey_links import link_token
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -40,15 +41,49 @@ def invitation_key(acme: PhoneHarness, name: str, page: str | None) -> PrivateKe
     return key
 
 
+def read(acme: PhoneHarness, digest: str, name: str, token: str, origin: str = PAGE) -> Any:
+    return call(acme, f"requests/{digest[7:]}/{name}", json.dumps({"token": token}).encode(), origin)
+
+
 def test_findings_go_only_to_the_link_of_an_open_request(acme: PhoneHarness) -> None:
     asked = acme.calm()
-    path = f"requests/{asked.digest[7:]}/pia"
-    assert len(call(acme, path)["attachments"]) == 3
-    assert call(acme, path, origin="https://evil.example") == {"code": "phone.other_page"}
-    for other in (f"requests/{'0' * 64}/pia", "requests/%00/pia", path.replace("pia", "alice")):
-        assert call(acme, other) == {"code": "phone.not_asked"}
+    token = link_token(acme.host, asked.digest, "pia")
+    assert len(read(acme, asked.digest, "pia", token)["attachments"]) == 3
+    assert read(acme, asked.digest, "pia", token, "https://evil.example") == {"code": "phone.other_page"}
+    for digest, name in ((f"sha256:{'0' * 64}", "pia"), (asked.digest, "alice")):
+        assert read(acme, digest, name, link_token(acme.host, digest, name)) == {"code": "phone.not_asked"}
     assert call(acme, "decisions", approval("pia/phone", asked, now(), "product")) == {}
-    assert call(acme, path)["attachments"] == {}  # a bundle will make its digest public
+    assert read(acme, asked.digest, "pia", token)["attachments"] == {}
+
+
+def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneHarness, new_acme: PhoneHarness) -> None:
+    asked, other = acme.calm(), acme.calm()
+    tokens = (
+        "",
+        "é" * 32,
+        link_token(acme.host, other.digest, "pia"),
+        link_token(acme.host, asked.digest, "quinn"),
+        link_token(new_acme.host, asked.digest, "pia"),
+    )
+    for digest, token in itertools.product((asked.digest, f"sha256:{'0' * 64}", "sha256:%00"), tokens):
+        assert read(acme, digest, "pia", token) == {"code": "phone.not_asked"}
+    assert call(acme, f"requests/{asked.digest[7:]}/pia", b"{}") == {"code": "format.malformed"}
+
+
+def test_a_twin_is_another_request_with_the_same_effect_that_the_reader_has_not_rejected(
+    acme: PhoneHarness,
+) -> None:
+    asked = acme.start()
+
+    def has_twin(name: str) -> Any:
+        return read(acme, asked.digest, name, link_token(acme.host, asked.digest, name))["has_twin"]
+
+    acme.start()
+    assert not has_twin("pia")
+    twin = acme.start("break-glass", asked.version)
+    assert has_twin("pia")
+    acme.refuse(twin, "pia/phone", role="product")
+    assert not has_twin("pia")
 
 
 @pytest.mark.parametrize("by", ["erin", "mallory/phone"])

@@ -82,6 +82,9 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
 
         asked = mail_to("pia", receiver, "Please review widget 1.0")
         assert_says(asked, *KINDS, "alice approved and accepted 2 warnings")
+        phone.tab.goto(f"http://{pages}/releases/widget/1.0")  # A requester could forward a link from here.
+        assert "use the link in your notification" in phone.words
+        assert phone.origin not in phone.tab.evaluate("document.documentElement.outerHTML")
         phone.open(re.findall(rf"{phone.origin}/#\S+", asked)[0])
         assert_says(phone.words, *FOUND, "alice approved anyway")
         phone.tap("Approve anyway…", "Warnings that you accept")

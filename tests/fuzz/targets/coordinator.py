@@ -39,6 +39,7 @@ from coordinator.server.addon_host import CoordinatorHost
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
+from quorumseal.addon_api.passkey_links import link_token
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
@@ -115,6 +116,7 @@ class _Site:
         self.membership = Membership(self.writer)
         self.membership.refresh()
         self.host: Any = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path())
+        self.host.get_value = lambda *_: bytes(32)  # A fixed link key keeps the saved inputs valid.
         self._stored = self._database.serialize()
 
     def end_input(self, *, may_change: bool) -> None:
@@ -337,10 +339,11 @@ def routes() -> Iterator[bytes]:
         *("/", "/static/icon.svg", "/size", "/people", "/audit", "/releases?month=2024-01", "/releases.csv"),
         *("/releases/widget/2.0", "/releases/widget/1.0/bundle", "/search?find=widget@1.0"),
         f"/search?find={MARKUP.replace(' ', '+')}",
-        f"/phone/requests/{_OPEN.digest.removeprefix('sha256:')}/bob",
         f"/phone/invitations/{key('dan/invitation').id.removeprefix('sha256:')}",
     ):
         yield b"GET %b%b\n" % (address.encode(), headers)
+    token = canonical_json({"token": link_token(_site_of(os.getpid()).host, _OPEN.digest, "bob")})
+    yield b"POST /phone/requests/%b/bob%b\n%b" % (_OPEN.digest[7:].encode(), headers, token)
     yield b"OPTIONS /phone/decisions%baccess-control-request-method: POST\n\n" % headers
     joins = write_payload(replace(enrollment("dan/phone", voucher="dan/invitation"), agent_key=None))
     for path, envelope in (

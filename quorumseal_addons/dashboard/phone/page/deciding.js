@@ -1,6 +1,7 @@
 // ---- The screens for approving or rejecting a request
 
 const VERBS = {'release': 'Release', 'revoke': 'Revoke', 'hold': 'Hold', 'break-glass': 'Break-glass release of'}
+const MAX_SUMMARY_CHARS = 300
 const DISCLAIMER = 'Quorumseal does not assess whether the code is safe.'
 /** The icon, heading, and explanation for each status that the coordinator reports. Only "approved" may sound final. */
 const STATES = {
@@ -13,15 +14,19 @@ const STATES = {
   ended: ['stop', 'The request ended without being approved', 'You can close this page.'],
 }
 
+/** Agents sign the disclaimer as a finding. The page states it once, in its own words. */
+const isDisclaimer = ({mark, says, quotes}) => mark == 'unknown' && `${says}.` == DISCLAIMER && !quotes.length
 const releaseOf = ({request}) => `${request.product} ${request.version}`
 const subjectOf = task => ({'revoke': 'the revocation of ', 'hold': 'the hold on ', 'break-glass': 'the break-glass release of '}[task.request.action] ?? '') + releaseOf(task)
 const ownDecision = ({decisions, reader}, kind) => decisions.some(decision => decision.name == reader.name && decision.kind == kind)
 const hasVeto = ({reader, rule}) => reader.roles.some(role => rule.veto.includes(role))
 const rejectLabel = task => hasVeto(task) && task.request.action == 'break-glass' ? 'Veto' : 'Reject'
-const fetchTask = async (digest, name) => openTask(await callCoordinator(`requests/${digest.slice(7)}/${name}`), digest, name)
+const fetchTask = async (digest, name, token) =>
+  ({...await openTask(await callCoordinator(`requests/${digest.slice(7)}/${name}`, {token}), digest, name), token})
+const refetch = task => fetchTask(task.digest, task.reader.name, task.token).catch(() => task)
 
-async function openRequest(digest, name) {
-  const task = await fetchTask(digest, name)
+async function openRequest(digest, name, token) {
+  const task = await fetchTask(digest, name, token)
   showHeader(task.organisation, [name, task.reader.roles.filter(role => role != 'everyone').join(', ')].filter(Boolean).join(' · '))
   const decided = ['rejection', 'approval'].find(kind => ownDecision(task, kind))
   if (decided || task.reported.state != 'open') showOutcome(task, decided)
@@ -31,21 +36,30 @@ async function openRequest(digest, name) {
 function showRequest(task) {
   const {request, reported, reason} = task, shown = gatherFindings(task), warnings = shown.filter(isWarning)
   const requester = `Requested by ${request.signer}${request.on_behalf_of ? ` on behalf of ${request.on_behalf_of}` : ''}`
-  const folded = warnings.length ? shown.filter(isInformational) : []
-  const note = reason ? [element('h2', '', `Reason given by ${request.signer}`), quoted(reason)] : []
-  const isNoteFolded = warnings.length && request.action == 'release'  // A reassuring note must not distract from a warning.
-  const more = [folded.length && countOf(folded.length, 'more finding'), isNoteFolded && reason && `${request.signer}’s reason`]
+  const folded = warnings.length ? shown.filter(isDetail) : []
+  const drawNote = text => text ? [element('h2', '', `Reason given by ${request.signer}`), quoted(text)] : []
+  // The reason for an urgent request comes first, but it is shortened so that it cannot push the warnings out of sight.
+  // The reason for a regular release comes after the findings, so that a reassuring note cannot distract from a warning.
+  const isUrgent = request.action != 'release', summary = shorten((reason ?? '').replace(/\s+/g, ' '), MAX_SUMMARY_CHARS)
+  const isShortened = Array.from(reason ?? '').length > MAX_SUMMARY_CHARS
+  const more = [folded.length && countOf(folded.length, 'more finding'), isShortened && 'Full reason', 'Files and full request']
   showScreen(`${VERBS[request.action]} ${releaseOf(task)}${request.action == 'break-glass' ? '' : '?'}`,
     subtitle(reported.until ? `${requester} · open until ${formatTime(reported.until)}` : requester),
-    ...drawVerdicts(task, warnings), ...drawTargets(task),
+    ...isUrgent ? drawNote(summary) : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawTargets(task),
     ...reported.ratifies ? [subtitle('The coordinator reports that this request ratifies a break-glass release, which makes it a regular release.')] : [],
-    ...drawFindings(shown.filter(finding => !folded.includes(finding))), ...drawDecisions(task), ...drawImages(request),
-    ...isNoteFolded ? [] : note,
-    element('details', '', element('summary', '', [...more.filter(Boolean), 'Files and full request'].join(' · ')),
-      ...drawFindings(folded), ...isNoteFolded ? note : [], ...drawFullRequest(task)))
+    ...drawFindings(shown.filter(finding => !folded.includes(finding) && !isDisclaimer(finding))),
+    ...request.action == 'break-glass' || request.action == 'release' && warnings.length ? [subtitle(DISCLAIMER)] : [],
+    ...isUrgent ? [] : drawNote(summary),
+    ...drawDecisions(task), ...drawImages(request),
+    element('details', '', element('summary', '', more.filter(Boolean).join(' · ')),
+      ...drawFindings(folded), ...isShortened ? drawNote(reason) : [], ...drawFullRequest(task)))
   if (window.PublicKeyCredential) offerDecisions(task, shown, warnings)
   else setStatus(`This browser does not support passkeys. To approve or reject, ${BROWSER}`, 'bad')
 }
+
+/** A requester could open a second request as a decoy, so that a rejection leaves the real request open. */
+const drawTwin = task => task.reported.hasTwin ? [verdict('warning', `Another request for ${releaseOf(task)} is open`,
+  'A decision here does not apply to it. Open the link in its own notification, or tell your colleagues.')] : []
 
 function* drawVerdicts(task, warnings) {
   const {request: {action}, rule} = task, reviewers = namesOf(reviewsOf(task))
@@ -75,8 +89,8 @@ function drawFindings(findings) {
 }
 
 function drawDecisions({decisions}) {
-  const how = ({kind, roles, byPasskey, isMachine, isRenewed}) => [kind == 'rejection' ? 'rejected' : roles.join(', '),
-    byPasskey && 'by passkey', isMachine && 'machine signer', isRenewed && 'renewed'].filter(Boolean).join(' · ')
+  const how = ({kind, roles, checks, byPasskey, isMachine, isRenewed}) => [kind == 'rejection' ? 'rejected' : roles.join(', '),
+    checks.length && `checks passed: ${checks.join(', ')}`, byPasskey && 'by passkey', isMachine && 'machine signer', isRenewed && 'renewed'].filter(Boolean).join(' · ')
   const draw = decision => {
     const face = element('span', 'face', decision.name[0])
     face.setAttribute('aria-hidden', 'true')
@@ -115,7 +129,7 @@ function offerDecisions(task, shown, warnings) {
   if (warnings.length) offer('Approve anyway…', () => askToAcceptWarnings(task, shown, warnings))
   else if (action == 'release') offer('Approve', () => approve(task, shown, ''), 'main signs')
   else offer(VERBS[action], () => approve(task, shown, ''), 'danger signs')
-  setStatus(warnings.length ? DISCLAIMER : remainingApprovalsText(task))
+  if (!warnings.length) setStatus(remainingApprovalsText(task))
 }
 
 function remainingApprovalsText({reported: {missing, pendingApprovers}, reader}) {
@@ -181,17 +195,18 @@ async function send(task, kind, body) {
     showScreen('Signed, but not sent yet', subtitle(error.message))
     return offer('Send again', () => send(task, kind, body), 'main')
   }
-  showOutcome(await fetchTask(task.digest, task.reader.name).catch(() => task), kind)
+  showOutcome(await refetch(task), kind)
 }
 
 /** Show the result. A malicious coordinator can drop a rejection and lie about it, so no status is shown after one. */
 function showOutcome(task, decided) {
   if (decided == 'rejection') {
-    return showScreen(`You sent your rejection of ${subjectOf(task)}`,
+    return showScreen(`You sent your rejection of ${subjectOf(task)}`, ...drawTwin(task),
       verdict('unknown', `Sent to ${COORDINATOR_HOST}`, 'This phone cannot verify that your rejection was recorded. If it is important, call a colleague and ask them to check.'))
   }
   const {state} = task.reported
-  showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`, verdict(...STATES[state]), ...drawDecisions(task))
+  showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`,
+    ...drawTwin(task), verdict(...STATES[state]), ...drawDecisions(task))
   setStatus(`This status is reported by ${COORDINATOR_HOST}. This phone cannot verify it.`)
   if (state == 'open') offer('View the request again', () => showRequest(task))
   if (state == 'needs-witness') awaitWitness(task, decided)
@@ -200,7 +215,7 @@ function showOutcome(task, decided) {
 async function awaitWitness(task, decided) {
   for (let pause = 1000; pause < 300_000; pause *= 1.5) {
     await new Promise(resume => setTimeout(resume, pause))
-    const now = await fetchTask(task.digest, task.reader.name).catch(() => task)
+    const now = await refetch(task)
     if (now.reported.state != 'needs-witness') return showOutcome(now, decided)
   }
 }

@@ -95,6 +95,7 @@ async function openDecision(answer, envelope, digest, policy) {
     kind, isReadable, isRenewed: kind == 'approval' && Boolean(renews),
     name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
     roles: signer.roles.filter(role => predicate.roles.includes(role)),
+    checks: kind == 'approval' && listOf(NAME, Infinity)(predicate.checks) ? predicate.checks : [],
     findings: findings ? await findAttachment(answer, findings) : new Uint8Array(), wrote: await findText(answer, reason),
   }
 }
@@ -130,9 +131,9 @@ async function openTask(answer, digest, name) {
 }
 
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */
-const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending}) => ({
+const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending, has_twin: hasTwin}) => ({
   state: Object.hasOwn(STATES, state) ? state : 'ended', until: fits(until, INSTANT) ? until : null,
-  ratifies: ratifies === true, missing: Number(missing), pendingApprovers: listOf(NAME, 1000)(pending) ? pending : [],
+  hasTwin: hasTwin === true, ratifies: ratifies === true, missing: Number(missing), pendingApprovers: listOf(NAME, 1000)(pending) ? pending : [],
 })
 
 const COORDINATOR = document.querySelector('meta[name=coordinator]').content

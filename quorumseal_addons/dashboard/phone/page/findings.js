@@ -12,6 +12,7 @@ const FINDINGS = {
 
 const isWarning = ({mark}) => mark == 'alarm' || mark == 'warning'
 const isInformational = finding => !isWarning(finding) && finding.mark != 'unknown'
+const isDetail = ({mark}) => mark == 'fact'
 const worstFirst = findings => [...findings].sort((one, other) => MARKS.indexOf(one.mark) - MARKS.indexOf(other.mark))
 const namesOf = decisions => [...new Set(decisions.map(decision => decision.name))].sort()
 const listNames = names => names.join(', ').replace(/, ([^,]*)$/, names.length > 2 ? ', and $1' : ' and $1')

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Limits the CPU time of the dashboard's threads, so that a flood of HTTP requests cannot starve agents.
+
+The dashboard runs in the coordinator's process, where only one thread can run Python code at a time. Counting
+requests would not protect agents, because the attacker chooses how expensive each request is.
+"""
+
+import time
+from typing import Final
+
+MAX_CPU_SHARE: Final = 0.1
+"""The share of one core that each of the dashboard's three threads can use in the long run."""
+MAX_BURST_SECONDS: Final = 3.0
+"""The CPU time that an idle thread can save up, so that ordinary use does not have to wait."""
+
+
+class CpuBudget:
+    """A token bucket for the CPU time of one new thread. Only that thread may call ``wait``."""
+
+    def __init__(self) -> None:
+        self._credit, self._used, self._at = MAX_BURST_SECONDS, 0.0, time.monotonic()
+
+    def wait(self) -> None:
+        """Charge the CPU time used since the previous call, and sleep until any debt is paid off."""
+        used, now = time.thread_time(), time.monotonic()
+        earned = (now - self._at) * MAX_CPU_SHARE
+        self._credit = min(MAX_BURST_SECONDS, self._credit + earned - (used - self._used))
+        self._used, self._at = used, now
+        if self._credit < 0:
+            time.sleep(-self._credit / MAX_CPU_SHARE)
