@@ -128,14 +128,14 @@ def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
     assert text.count("(renewed)") == 1
 
 
-def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> None:
+def test_quotes_are_shown_only_behind_a_sign_in_and_approval_links_never() -> None:
     org = OrgWithFindings(at=FOUNDED)
     asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             everything = "".join(pages.get(path).html for path in (*HOSTILE_PATHS, "/search?find=widget"))
         shown = ("postinstall" in everything, asked.digest[7:] in everything)
-        assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, behind_sign_in)
+        assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, False)
 
 
 def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> None:

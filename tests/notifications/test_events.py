@@ -89,7 +89,7 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
         "Break-glass: widget 1.0 can be vetoed by you until 02:11 UTC": "bob dan erin",
         "Break-glass: widget 1.0 can be vetoed until 02:11 UTC": "alice audit carol rita",
     }
-    assert (org.message("erin").link or "").endswith("/erin")
+    assert "/erin/" in (org.message("erin").link or "")
     assert "LURE" not in repr(org.inbox.messages)
     org.wait(10 * MINUTE)
     assert org.told(MINUTE) == {"Break-glass release is waiting for a witness: widget 1.0": all_of_them}

@@ -6,6 +6,7 @@ A release needs two engineers and pia, who has only her phone.  Two engineers ca
 
 import os
 import re
+import time
 from base64 import b64encode
 from collections.abc import Callable
 from contextlib import closing
@@ -21,7 +22,8 @@ from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.addon_api.passkey_links import passkey_link
 from quorumseal.frozen import replace
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.record.severity import Severity
@@ -34,7 +36,6 @@ from quorumseal_addons.dashboard.web.app import make_app
 from quorumseal_addons.dashboard.web.server import DashboardServer
 from tests.dashboard.browsers import ChromiumTab
 from tests.harness.authenticators import PAGE
-from tests.harness.database_org import eventually
 from tests.harness.documents import (
     DAY,
     approval,
@@ -81,8 +82,11 @@ def emailed_link(receiver: MailReceiver, name: str, subject: str) -> str:
         mails = (mail for mail in receiver.mails if name in mail["To"] and subject in mail["Subject"])
         return [link for mail in mails for link in re.findall(r"\S+/#\S+", mail.get_content())]
 
-    eventually(lambda: bool(links()))
-    return links()[-1]
+    for _ in range(600):
+        if found := links():
+            return found[-1]
+        time.sleep(0.1)
+    raise AssertionError([(mail["To"], mail["Subject"]) for mail in receiver.mails])
 
 
 class PhoneHarness(GrpcOrg):
@@ -117,11 +121,16 @@ class PhoneHarness(GrpcOrg):
         self.port, self.url, self._versions = pages.port, f"http://127.0.0.1:{pages.port}", 0
 
     def start(
-        self, action: str = "release", version: str = "", why: str = "Faster.", **changes: Any
+        self,
+        action: str = "release",
+        version: str = "",
+        why: str = "Faster.",
+        ticket: str | None = None,
+        **changes: Any,
     ) -> Request:
         self._versions += 1
         version, reason = version or f"{self._versions}.0", attach(why)
-        notes = RequestNotes(deadline=now() + DAY, reason=reason.digest).to_json()
+        notes = RequestNotes(deadline=now() + DAY, reason=reason.digest, ticket=ticket).to_json()
         artifacts = (subject(content=version.encode()),)
         asked = request(
             "rita",
@@ -148,7 +157,8 @@ class PhoneHarness(GrpcOrg):
 
     def refuse(self, asked: Request, by: str, why: str = "No.", role: str = "engineering") -> None:
         notes = DecisionNotes(reason=(reason := attach(why)).digest).to_json()
-        self.host.submit(rejection(by, asked, now(), role, notes=notes), [reason])
+        rejected = read_payload(rejection(by, asked, now(), role).payload, Rejection)
+        self.host.submit(sign(replace(rejected, notes=notes), by), [reason])
 
     def link_to(self, digest: str, name: str = "pia") -> str:
         """Return the link that a person's notification about a request would contain."""

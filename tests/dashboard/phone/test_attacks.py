@@ -123,6 +123,7 @@ def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help
     phone.open(asked)
     assert "Only alice has reviewed" in phone.words
     phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.write("Called rita.")
     phone.tap("Accept 1 warning and approve", "You approved")
     assert acme.despite(asked) == {"too-few-looked"}
 
@@ -193,6 +194,7 @@ def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
     assert phone.words.index("was not read") < phone.words.index("Fine")
     assert phone.words.count("Fine") == 50
     phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.write("Called rita.")
     phone.tap("Accept 2 warnings and approve", "You approved")
     assert acme.despite(asked) == {"tests-failed", "disagreement"}
 

@@ -61,16 +61,16 @@ def test_the_page_shows_passed_tests_and_reasons_and_states_its_disclaimer_once(
     action: str, warnings: tuple[Finding, ...], acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     passed = Finding(code="tests", mark=Severity.CLAIM, says="412 tests passed")
-    asked = acme.start(action, why="Fixes logins.")
+    asked = acme.start(action, why="Fixes logins.", ticket="CHG-1042")
     phone.open(acme.look(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
     assert (passed.says in phone.words, phone.words.count(NOT_ASSESSED.says)) == (True, 1)
     quoted = [text.strip() for text in phone.page.locator(".theirs:visible").all_inner_texts()]
-    assert {"Fixes logins.", "I read the diff."} <= set(quoted)
+    assert {"Fixes logins.", "CHG-1042", "I read the diff."} <= set(quoted)
 
 
 def test_the_page_names_the_checks_that_a_colleague_signed(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     asked = acme.start()
-    acme.host.submit(approval("alice", asked, now(), "engineering", checks=names("scan")), [])
+    acme.host.submit(approval("alice", asked, now(), "engineering", checks="scan"), [])
     phone.open(asked)
     assert "alice engineering · checks passed: scan" in phone.words
 
@@ -119,8 +119,11 @@ def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
     own = "erin rejected this request The request waives these checks: scan The request lifts 1 hold or"
     assert f"Findings on this phone {own}" in phone.words
     phone.tap("Approve anyway…", "Warnings that you accept")
+    assert phone.tap("Accept 3 warnings and approve") == "Enter a reason."
+    phone.write("Called erin.")
     phone.tap("Accept 3 warnings and approve", "You approved")
     assert acme.despite(asked) == {"rejected", "waiver", "lift"}
+    assert "Called erin." in [event.comment for event in acme.record(asked).timeline]
 
 
 @pytest.mark.parametrize(

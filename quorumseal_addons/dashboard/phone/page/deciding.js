@@ -41,16 +41,17 @@ function showRequest(task) {
   // The reason for an urgent request comes first, but it is shortened so that it cannot push the warnings out of sight.
   // The reason for a regular release comes after the findings, so that a reassuring note cannot distract from a warning.
   const isUrgent = request.action != 'release', summary = shorten((reason ?? '').replace(/\s+/g, ' '), MAX_SUMMARY_CHARS)
+  const ticket = typeof request.notes?.ticket == 'string' ? shorten(request.notes.ticket.replace(/\s+/g, ' '), MAX_SUMMARY_CHARS) : ''
+  const context = [...drawNote(summary), ...ticket ? [element('h2', '', `Ticket given by ${request.signer}`), quoted(ticket, 'code')] : []]
   const isShortened = Array.from(reason ?? '').length > MAX_SUMMARY_CHARS
   const more = [folded.length && countOf(folded.length, 'more finding'), isShortened && 'Full reason', 'Files and full request']
   showScreen(`${VERBS[request.action]} ${releaseOf(task)}${request.action == 'break-glass' ? '' : '?'}`,
     subtitle(reported.until ? `${requester} · open until ${formatTime(reported.until)}` : requester),
-    ...isUrgent ? drawNote(summary) : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawTargets(task),
+    ...isUrgent ? context : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawTargets(task),
     ...reported.ratifies ? [subtitle('The coordinator reports that this request ratifies a break-glass release, which makes it a regular release.')] : [],
     ...drawFindings(shown.filter(finding => !folded.includes(finding) && !isDisclaimer(finding))),
     ...request.action == 'break-glass' || request.action == 'release' && warnings.length ? [subtitle(DISCLAIMER)] : [],
-    ...isUrgent ? [] : drawNote(summary),
-    ...drawDecisions(task), ...drawImages(request),
+    ...isUrgent ? [] : context, ...drawDecisions(task), ...drawImages(request),
     element('details', '', element('summary', '', more.filter(Boolean).join(' · ')),
       ...drawFindings(folded), ...isShortened ? drawNote(reason) : [], ...drawFullRequest(task)))
   if (window.PublicKeyCredential) offerDecisions(task, shown, warnings)
@@ -138,19 +139,19 @@ function remainingApprovalsText({reported: {missing, pendingApprovers}, reader})
 }
 
 /** Return a text field for the approver's reason, and a function that validates and returns its value. */
-function drawReason(question, isNeeded) {
+function drawReason(question) {
   const field = element('textarea', '')
   Object.assign(field, {rows: 4, maxLength: MAX_TEXT_CHARS})
   return [element('label', '', question, field), () => {
-    if (isNeeded && !field.value.trim()) throw new UserFacingError('Enter a reason.')
+    if (!field.value.trim()) throw new UserFacingError('Enter a reason.')
     return field.value.trim().normalize('NFC')
   }]
 }
 
 function askToAcceptWarnings(task, shown, warnings) {
-  const count = countOf(warnings.length, 'warning'), isCritical = warnings[0].mark == 'alarm'
-  const [field, read] = drawReason(`Why is it acceptable to approve?${isCritical ? '' : ' (optional)'}`, isCritical)
-  showScreen(`Approve ${subjectOf(task)} with ${count}?`, subtitle('Your approval will record these warnings, and colleagues and auditors can see them.'),
+  const count = countOf(warnings.length, 'warning')
+  const [field, read] = drawReason(`Why do you accept ${warnings.length == 1 ? 'this warning' : 'these warnings'}?`)
+  showScreen(`Approve ${subjectOf(task)} with ${count}?`, subtitle('Your approval will record the warnings and your reason. Colleagues and auditors can see both.'),
     ...drawTargets(task),
     ...section(['Warnings that you accept'], warnings.map(({mark, says}) => element('li', '', icon(mark), element('p', '', visible(says))))), field)
   offer(`Accept ${count} and approve`, () => approve(task, shown, read()), 'danger whole signs')
@@ -159,7 +160,7 @@ function askToAcceptWarnings(task, shown, warnings) {
 }
 
 function askRejection(task) {
-  const [field, read] = drawReason('Reason (visible to your colleagues)', true)
+  const [field, read] = drawReason('Reason (visible to your colleagues)')
   const ends = hasVeto(task) || requestersOf(task.request).includes(task.reader.name)
   showScreen(`${rejectLabel(task)} ${subjectOf(task)}?`,
     subtitle(`${ends ? 'Your rejection ends the request.' : 'You do not have a veto, so other people may still approve the request.'} You cannot undo a rejection.`), field)
