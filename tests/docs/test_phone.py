@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the guides for phone approvals, notifications, the dashboard, and timestamps."""
+
+import json
+import re
+import shutil
+from base64 import urlsafe_b64decode
+from pathlib import Path
+from urllib.request import Request, urlopen
+
+import pytest
+
+from quorumseal.wire.invitations import Invitation
+from quorumseal_addons.dashboard.settings import read_dashboard_settings
+from tests.docs.guide import DOCS, Guide, check_output
+from tests.harness.authenticators import PAGE
+from tests.harness.cluster import is_listening
+from tests.harness.database_org import eventually
+from tests.harness.grpc_org import enrollment_of
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.notifications.harness import mail_receiver, web_receiver
+from tests.timestamps.authorities import RealAuthority, openssl_needed
+
+pytestmark = pytest.mark.slow
+TWO = {"alice": "engineering", "bob": "security"}
+
+
+def restart_with(team: ProcessOrg, settings: str) -> None:
+    team.stop()
+    with (team.computer(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as file:
+        file.write(f"\n{settings}")
+    team.serve()
+
+
+def enroll_passkey(link: str, dashboard: str) -> None:
+    """Send what the approval page sends when pia creates her passkey."""
+    code = urlsafe_b64decode(link.rpartition("/")[2] + "==")
+    invitation = Invitation(organisation="acme", name="pia", address="", fingerprint=b"", code=code)
+    envelope = enrollment_of("pia/phone", invitation.key, agent_key=None)
+    body = json.dumps({"envelope": envelope.to_json(), "attachments": []}).encode()
+    urlopen(Request(f"http://{dashboard}/phone/enrollments", body, {"Origin": PAGE}), timeout=60).close()
+
+
+def test_the_guide_to_phone_approvals_adds_a_passkey_to_the_policy(team: ProcessOrg) -> None:
+    guide, dashboard = Guide("how-to/phone-approvals.md", team.create_organization(TWO)), free_address()
+    guide.run("alice", "quorumseal approval-page")
+    with mail_receiver() as mail:
+        settings = guide.block("toml").replace("[dashboard]", f'[dashboard]\nlisten = "{dashboard}"')
+        settings = settings.replace("smtp.acme.example:587", f"127.0.0.1:{mail.port}")
+        restart_with(team, settings.replace("starttls", "plain"))
+        eventually(lambda: is_listening(int(dashboard.rpartition(":")[2])))
+        (link,) = re.findall(r"\S+/#join/\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))
+        enroll_passkey(link, dashboard)
+        assert f"registered at {PAGE}" in guide.run("alice", "quorumseal policy edit")
+        assert "The new policy is now active" in guide.run("bob", "quorumseal policy sign")
+    guide.check_all_ran()
+
+
+def test_the_guide_to_notifications_sends_the_documented_webhook(team: ProcessOrg) -> None:
+    guide = Guide("how-to/notifications.md", team.create_organization(TWO))
+    guide.run(OPERATOR, "(umask")
+    shutil.move(team.computer(OPERATOR) / "pager.secret", team.computer(OPERATOR) / "quorumseal-coordinator")
+    with web_receiver() as receiver:
+        webhook = guide.block("toml", 2).replace("https://pager.acme.example/hook", receiver.url)
+        restart_with(team, guide.block("toml", 3) + webhook)
+        guide.run(OPERATOR, "quorumseal doctor")
+        team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
+        eventually(lambda: any(b".decide." in body for _, body in receiver.got))
+    sent = next(json.loads(body) for _, body in receiver.got if b".decide." in body)
+    check_output(Guide("reference/events.md", team).block("json"), json.dumps(sent, indent=2))
+    guide.check_all_ran()
+
+
+def test_the_settings_in_the_guide_to_the_dashboard_are_valid(tmp_path: Path) -> None:
+    found = []
+    for block in re.findall(r"(?s)```toml\n(.*?)```", (DOCS / "how-to/dashboard.md").read_text()):
+        (file := tmp_path / "coordinator.toml").write_text(block)
+        settings = read_dashboard_settings(file)
+        found.append(settings and (settings.listen, settings.behind_sign_in))
+    assert found == [("127.0.0.1:7446", False), ("127.0.0.1:7446", True)]
+
+
+@openssl_needed
+def test_the_guide_to_timestamps_ends_with_a_verified_timestamp(team: ProcessOrg, tmp_path: Path) -> None:
+    guide, authority = Guide("how-to/timestamps.md", team.create_organization(TWO)), RealAuthority(tmp_path)
+    alice, data = team.computer("alice"), team.computer(OPERATOR) / "quorumseal-coordinator"
+    for directory in (alice, data):
+        shutil.copy(authority.root.pem, directory / "clock-root.pem")
+    with authority.serving() as url:
+        restart_with(team, guide.block("toml").replace("https://clock.example/tsa", url))
+        team.release("1.0", approvers="bob")
+        eventually(lambda: any(data.rglob("commit.tsr")))
+        guide.run("alice", "quorumseal fetch")
+    shutil.copy(alice / ".quorumseal/trust.json", alice)
+    guide.run("alice", "quorumseal verify")
+    guide.run("alice", "openssl")
+    guide.check_all_ran()
