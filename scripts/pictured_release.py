@@ -85,7 +85,8 @@ def request_break_glass(team: ProcessOrg, version: str) -> None:
     """Request and approve an emergency release as alice."""
     (team.computer("alice") / f"widget-{version}.tgz").write_bytes(package(version))
     reason = "--reason 'Logins fail for all EU customers. This restores the certificate.' --ticket INC-207"
-    team.run("alice", f"break-glass widget@{version} widget-{version}.tgz {reason} --yes")
+    accept = "--yes --accept-warnings tests-missing"
+    team.run("alice", f"break-glass widget@{version} widget-{version}.tgz {reason} {accept}")
 
 
 def read_screen(team: ProcessOrg, who: str, line: str) -> str:
