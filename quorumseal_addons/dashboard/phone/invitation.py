@@ -58,8 +58,10 @@ def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None
         "A phone cannot act as a witness, so a bundle is ready only after a witness's agent comes online."
         " To avoid delays, run such an agent on a server that you, the operator, do not control.",
     )
-    screen.line(f"{name} needs notifications to receive approval links. If {name} is not yet listed under")
-    screen.line("[notifications] in coordinator.toml, add them and restart the coordinator.")
+    screen.line(
+        f"{name} gets approval links only by notification. If {name} is not yet listed under "
+        "[notifications] in coordinator.toml, add them and restart the coordinator."
+    )
     screen.line(f"After joining, {name} reads a key fingerprint to a policy administrator, who then runs:")
     screen.command("", f"quorumseal policy edit --add {name}=ROLE")
 
