@@ -174,6 +174,7 @@ nav:
       - SECURITY.md
       - docs/project/security-review.md
       - docs/project/releasing.md
+      - docs/project/test-results.md
       - verifier_go/README.md
       - conformance/README.md
       - examples/go-approver/README.md

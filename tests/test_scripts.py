@@ -9,32 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from scripts.measurements import failover, reading
-from scripts.measurements.reading_releases import Edit
+from scripts.measurements import attacks, failover
 from tests.harness.documents import sign
 from tests.harness.in_memory_org import InMemoryOrg
 
 ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # Each value is the options, the required programs, and text from the last output line.
     "__main__": ("--smallest", "go cosign openssl", "Go"),
-    "age": ("--smallest", "", "(target 100)"),
-    "clouds": ("--help", "", "already in DIR"),  # A full run needs the clouds' libraries.
-    "compare": ("--smallest", "gzip", "(target 128)"),
-    "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
     "failover": ("--help", "", "PgBouncer"),  # A full run needs Patroni, and takes minutes.
     "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
-    "jobs": ("--help", "", "registry."),  # A full run needs the registry.
-    "monitor": ("--packages 2", "npm verdaccio", "plain GET requests"),
-    "older": ("--help", "", "exit"),  # A full run needs the history.
-    "reading": ("--help", "", "answers.txt"),  # A full run needs the registries.
-    "replay": ("--help", "", "(default: 5)"),  # A full run needs an earlier commit, which a clone may lack.
-    "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
     "ten_years": ("--help", "", "(default: 2.5)"),  # A separate test runs this script and the next.
     "ten_years_commands": ("--help", "", "log"),
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
-    "transfers": ("--smallest", "openssl", "(target 1)"),
-    "upgrade": ("--help", "", "history."),  # A full run needs an earlier commit, which a clone may lack.
 }
 
 pytestmark = pytest.mark.slow
@@ -103,12 +90,12 @@ def test_no_measurement_is_left_out() -> None:
 def test_a_planted_package_is_packed_as_if_its_author_had_written_it(name: str, tmp_path: Path) -> None:
     written = {"a.py": b"", "b.py": b"limit = 9\n", "widget-1.0.dist-info/RECORD": b""}
     planted = {"b.py": b"limit = 1\n", "widget-1.0.dist-info/RECORD": b""}
-    reading.plant_edit(planted, Edit("b.py", "1", "9"))
-    reading.plant_edit(planted, Edit("a.py", "", ""))
+    attacks.plant_edit(planted, attacks.Edit("b.py", "1", "9"))
+    attacks.plant_edit(planted, attacks.Edit("a.py", "", ""))
     one, other = tmp_path / "written" / name, tmp_path / "planted" / name
-    reading.write_package(one, written)
-    reading.write_package(other, planted)
+    attacks.write_package(one, written)
+    attacks.write_package(other, planted)
     assert one.read_bytes() == other.read_bytes()
     if name.endswith(".whl"):
-        record = reading.read_package(other)["widget-1.0.dist-info/RECORD"]
+        record = attacks.read_package(other)["widget-1.0.dist-info/RECORD"]
         assert record.startswith(b"a.py,sha256=47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU,0\n")

@@ -20,9 +20,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from scripts.measurements.pairs import HISTORIES, JAR_PAIRS, PAIRS, Pair, fetch_package
-from scripts.measurements.reading import plant_edit, read_package, write_package
-from scripts.measurements.reading_releases import RELEASES
+from scripts.measurements.attacks import ATTACKS, plant_edit, read_package, write_package
+from scripts.measurements.pairs import HISTORIES, PAIRS, Pair, fetch_package
 from tests.harness.process_org import THREE, ProcessOrg, open_process_org
 
 _MIN_CLEAN_SHARE = 0.8
@@ -43,7 +42,7 @@ def main() -> int:
         with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:
             downloads = (options.downloads or Path(directory, "downloads")).resolve()
             return int(not measure(team, downloads, options.only))
-    pairs = [pair for pair in (*PAIRS, *JAR_PAIRS) if options.only in (None, pair.name)]
+    pairs = [pair for pair in PAIRS if options.only in (None, pair.name)]
     without_alarm = 0
     for pair in pairs:
         with TemporaryDirectory() as directory:
@@ -99,7 +98,7 @@ def _release_histories(team: ProcessOrg, downloads: Path, only: str | None) -> b
 
 def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool:
     """Return whether each attack always has a warning, and keeps its critical findings without a baseline."""
-    attacks = [case for case in RELEASES if case.edits and case.is_flagged and only in (None, case.name)]
+    attacks = [attack for attack in ATTACKS if only in (None, attack.name)]
     _create_organization(team, [attack.name for attack in attacks])
     results = []
     for attack in attacks:

@@ -1,20 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pairs of consecutive releases of real packages, downloaded and unpacked by their package managers."""
+"""Pairs of consecutive releases of real packages, downloaded by their package managers."""
 
-import json
-import re
-import shutil
 import subprocess
 import sys
-import tarfile
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from quorumseal.frozen import Frozen
 
 _TIMEOUT_SECONDS = 300
 _PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
-_UNPACK_AS_PIP = "import sys, pip._internal.utils.unpacking as pip; pip.unpack_file(*sys.argv[1:])"
 _PAIRS = """
 npm debug 4.4.0 4.4.1
 wheel requests 2.32.3 2.32.4
@@ -46,8 +40,6 @@ deb ca-certificates 20230311+deb12u1 20250419~deb12u2
 deb apache2 2.4.68-1~deb12u1 2.4.72-1~deb12u1
 deb systemd 252.38-1~deb12u1 252.39-1~deb12u2
 deb libpython3.11-stdlib 3.11.2-6+deb12u8 3.11.2-6+deb12u9
-"""
-_JAR_PAIRS = """
 jar com.google.code.gson:gson 2.13.0 2.13.1
 jar com.google.guava:guava 33.4.7-jre 33.4.8-jre
 jar org.apache.commons:commons-lang3 3.16.0 3.17.0
@@ -85,9 +77,6 @@ def _read_pairs(table: str) -> list[Pair]:
 
 
 PAIRS = _read_pairs(_PAIRS)
-"""The first four pairs cover all four kinds of package."""
-JAR_PAIRS = _read_pairs(_JAR_PAIRS)
-"""These are listed separately, because a jar is used as it is and ``install`` does not apply to it."""
 HISTORIES = [
     (kind, name, versions) for kind, name, *versions in map(str.split, _HISTORIES.strip().splitlines())
 ]
@@ -121,40 +110,3 @@ def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path |
             command, cwd=directory, stdout=subprocess.DEVNULL, check=False, timeout=_TIMEOUT_SECONDS
         )
     return next(directory.iterdir(), None)
-
-
-def install(pair: Pair, package: Path, target: Path) -> None:
-    """Unpack a package into a new directory with its own installer, without running the package's scripts."""
-    match pair.kind:
-        case "npm":
-            _install_with_npm(pair.name, package, target)
-        case "wheel":
-            _run(*_PIP, "install", "--no-index", "--no-deps", "--no-compile", "--target", target, package)
-            # Remove the version from this directory's name, or diff would report all its files as new.
-            (described,) = target.glob("*.dist-info")
-            described.rename(target / re.sub(r"-.*", ".dist-info", described.name))
-        case "sdist":
-            _run(sys.executable, "-c", _UNPACK_AS_PIP, package, target)
-        case _:
-            _run("dpkg-deb", "--raw-extract", package, target)
-
-
-def _install_with_npm(name: str, package: Path, target: Path) -> None:
-    """Install with an empty directory in place of each dependency, so that nothing unpinned is downloaded."""
-    with TemporaryDirectory() as directory, tarfile.open(package) as archive:
-        manifest = next(info for info in archive if re.fullmatch(r"[^/]+/package\.json", info.name))
-        needed = json.loads(b"".join(archive.extractfile(manifest) or ())).get("dependencies", {})
-        Path(directory, "empty").mkdir()
-        project = {
-            "dependencies": {name: f"file:{package}"},
-            "overrides": dict.fromkeys(needed, f"file:{directory}/empty"),
-        }
-        Path(directory, "package.json").write_text(json.dumps(project))
-        _run("npm", "install", "--prefix", directory, "--offline", "--ignore-scripts", "--legacy-peer-deps")
-        shutil.move(Path(directory, "node_modules", name), target)
-
-
-def _run(*command: str | Path) -> None:
-    ended = subprocess.run(command, capture_output=True, text=True, check=False, timeout=_TIMEOUT_SECONDS)
-    if ended.returncode:
-        raise SystemExit(f"{command[0]} failed: {ended.stderr}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/reference/compatibility.md says what the code does."""
+"""Tests that the tables in docs/reference/compatibility.md match the code."""
 
 import inspect
 import json
@@ -33,7 +33,7 @@ def test_the_formats_are_those_of_the_kernel() -> None:
     assert sorted(names_in_row("Format 1")) == sorted(types)
 
 
-def test_the_exit_codes_are_all_there_are() -> None:
+def test_the_page_lists_every_exit_code() -> None:
     assert [int(code) for code in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(ExitCode)
 
 
@@ -50,7 +50,7 @@ def test_each_promised_error_exists_and_ends_with_its_exit_code() -> None:
     assert {code: exit_code_of(code) for code in promised} == promised
 
 
-@pytest.mark.parametrize(("version", "row"), [("1.0", "`verify`"), ("1.1", "an error")])
+@pytest.mark.parametrize(("version", "row"), [("1.0", "`verify`"), ("1.1", "An error")])
 def test_json_has_the_promised_fields(version: str, row: str, capsys: pytest.CaptureFixture[str]) -> None:
     file, at = FILES / f"widget-{version}.tar.gz", soon_after(FROZEN[-1]).isoformat()
     main(["verify", str(file), "--trust", str(FILES / "trust.json"), "--at", at, "--json"])
@@ -58,20 +58,20 @@ def test_json_has_the_promised_fields(version: str, row: str, capsys: pytest.Cap
 
 
 def test_a_record_has_the_promised_fields() -> None:
-    assert names_in_row("a record") == list(json.loads((FROZEN[-1] / "record.json").read_bytes()))
+    assert names_in_row("A release record") == list(json.loads((FROZEN[-1] / "record.json").read_bytes()))
 
 
-def test_the_calls_are_those_of_the_service() -> None:
+def test_the_page_lists_every_stable_grpc_method() -> None:
     methods = wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
-    assert [*names_in_row("calls"), "CallAddOn"] == [method.name for method in methods]
+    assert [*names_in_row("Stable methods"), "CallAddOn"] == [method.name for method in methods]
 
 
 def test_the_function_takes_returns_and_raises_what_is_promised() -> None:
-    assert names_in_row("takes") == list(inspect.signature(quorumseal.verify).parameters)
+    assert names_in_row("Parameters") == list(inspect.signature(quorumseal.verify).parameters)
     assert quorumseal.__all__ == ["QuorumsealError", "verify"]
     trust, at = FILES / "trust.json", soon_after(FROZEN[-1])
     verified = quorumseal.verify(FILES / "widget-1.0.tar.gz", trust=trust, at=at)
-    assert [name for name in names_in_row("returns") if not hasattr(verified, name)] == []
+    assert [name for name in names_in_row("Attributes of the result") if not hasattr(verified, name)] == []
     with pytest.raises(quorumseal.QuorumsealError) as raised:
         quorumseal.verify(FILES / "widget-1.1.tar.gz", trust=trust, at=at)
     assert raised.value.code == "release.revoked"

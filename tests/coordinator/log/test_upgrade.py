@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that upgrades are atomic. ``scripts/measure upgrade`` repeats this with the real older program."""
+"""Tests that upgrades are atomic."""
 
 import os
 import subprocess
