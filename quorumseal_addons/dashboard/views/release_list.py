@@ -142,8 +142,8 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
     rows = []
     for request in (request for request in record.requests if request.is_open):
         task = "to veto, if they object" if request.veto_deadline else ""
-        row, until = row_of(record, request), request.veto_deadline or request.deadline
-        rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=until))
+        row, due = row_of(record, request), request.veto_deadline or request.deadline
+        rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=due))
     if rows or not record.next_steps:
         return rows
     step = max(record.next_steps, key=lambda step: list(PendingAction).index(step.action))

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the guides for requesting, resuming, and revoking releases, and for break-glass releases."""
+
+from datetime import timedelta
+
+import pytest
+
+from tests.docs.guide import Guide
+from tests.harness.fake_clock import skip_time
+from tests.harness.process_org import ProcessOrg
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_release_is_requested_put_on_hold_and_revoked_as_the_guides_show(team: ProcessOrg) -> None:
+    guide = Guide("how-to/request.md", team.create_organization())
+    team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
+    guide.run("alice", "quorumseal cancel")
+    for command in ("request", "remind", "extend"):
+        guide.run("alice", f"quorumseal {command}")
+    for approver in ("bob", "carol"):
+        team.run(approver, "approve widget@1.0 --yes")
+    guide.run("alice", "quorumseal wait")
+    guide.run("alice", "quorumseal fetch")
+    guide.check_all_ran()
+
+    guide = Guide("how-to/revoke.md", team)
+    team.publish("widget@1.0")
+    guide.run("alice", "quorumseal hold")
+    team.run("bob", "approve widget@1.0 --yes")
+    guide.run("alice", "quorumseal revoke")
+    guide.run("bob", "quorumseal approve")
+    guide.run("alice", "quorumseal fetch")
+    team.copy_to("consumer", team.computer("alice") / "status.json")
+    guide.run("consumer", "quorumseal verify", exit_code=4)
+    guide.run("alice", "quorumseal request")
+    guide.check_all_ran()
+
+
+def test_a_break_glass_release_is_shipped_and_ratified_as_the_guide_shows(team: ProcessOrg) -> None:
+    guide = Guide("how-to/break-glass.md", team.create_organization())
+    team.build("1.0.1")
+    guide.run("alice", "quorumseal break-glass")
+    guide.run("bob", "quorumseal approve")
+    assert "1 request is waiting for your review" in team.run("carol", "list").text
+    skip_time(team, timedelta(minutes=11))
+    guide.run("alice", "quorumseal wait", exit_code=6)
+    guide.run("alice", "quorumseal fetch")
+    team.publish("widget@1.0.1")
+    guide.run("consumer", "quorumseal verify")
+    assert "ratified (fully approved) bundle" in team.verify("1.0.1").text
+    guide.run("alice", "quorumseal report")
+    guide.run("alice", "quorumseal request")
+    team.run("bob", "approve widget@1.0.1 --yes")
+    guide.run("carol", "quorumseal approve")
+    guide.run("alice", "quorumseal fetch")
+    team.publish("widget@1.0.1")
+    assert team.verify("1.0.1").exit == 0
+    guide.check_all_ran()
+
+
+def test_requests_are_resumed_after_a_policy_change_as_the_guide_shows(team: ProcessOrg) -> None:
+    guide = Guide("how-to/resume-requests.md", team.create_organization())
+    team.release("1.1", approvers="bob")
+    team.run("alice", "policy edit --renew --yes")
+    listed = team.run("bob", "list")
+    assert "1 policy change is waiting for your signature" in listed.text
+    assert listed.out.endswith("quorumseal policy sign\n")
+    assert "policy change" not in team.run("alice", "list").text
+    team.sign_proposal("bob")
+    guide.run("alice", "quorumseal request")
+    guide.run("bob", "quorumseal approve")
+    guide.check_all_ran()
