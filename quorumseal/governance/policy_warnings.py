@@ -6,7 +6,6 @@ These warnings never prevent signing. Policies that cannot work at all are rejec
 
 from collections.abc import Iterator
 from datetime import datetime, timedelta
-from difflib import get_close_matches
 from typing import Final
 
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, max_default_threshold, members_by_role
@@ -21,6 +20,7 @@ from quorumseal.governance.satisfiability import (
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.rules.policy_settings import PUBLISHERS
+from quorumseal.suggestions import find_suggestion
 
 RENEWAL_NOTICE: Final = timedelta(days=60)
 """How long before a policy expires the warnings about its expiry begin."""
@@ -53,8 +53,8 @@ def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
     for role, names in members_by_role({signer.name: signer.roles for signer in policy.signers}).items():
         if role in used or set(names) in groups or machine_witnesses.issuperset(names):
             continue
-        if similar := get_close_matches(role, sorted(used), n=1, cutoff=0.8):
-            yield notice("misspelled_role", role=role, names=names, similar=similar[0])
+        if similar := find_suggestion(role, used):
+            yield notice("misspelled_role", role=role, names=names, similar=similar)
         else:
             yield notice("unused_role", role=role, names=names)
 

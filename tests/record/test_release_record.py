@@ -11,7 +11,7 @@ from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, 
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, digests_to_read
-from quorumseal.record.request_summary import SharedFinding
+from quorumseal.record.request_summary import RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.statement_notes import DecisionNotes, Evidence, Extension, Reminder, Report
@@ -373,3 +373,10 @@ def test_a_ratification_is_due_when_the_break_glass_release_expires_but_stays_op
     after = org.record()
     assert (after.verdict.ratify_by, after.requests[-1].is_open) == (None, True)
     assert after.requests[-1].deadline > after.as_of
+
+
+def test_the_everyone_role_is_labeled_so_that_it_cannot_be_read_as_all_people() -> None:
+    roles = (
+        RoleRecord(role=name, threshold=2, approvals=(), pending_approvers=()) for name in ("everyone", "qa")
+    )
+    assert [role.label for role in roles] == ["any person", "qa"]

@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.rules.policy_settings import PolicySettings, SourceRepository
+from quorumseal.rules.policy_settings import PolicySettings, SourceRepository, products_of
+from tests.harness.in_memory_org import POLICY
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.kernel.results import MALFORMED, answer, reread
 
@@ -48,3 +49,7 @@ def test_a_job_and_an_account_have_one_spelling(part: str, name: str, value: str
     written: Any = FakeOidcIssuer().settings().to_json()
     written[part][0][name] = value
     assert answer(PolicySettings.read, FieldReader(written)) == MALFORMED
+
+
+def test_the_products_of_a_policy_are_those_that_its_rules_name() -> None:
+    assert products_of(POLICY) == {"gadget", "widget"}
