@@ -151,14 +151,10 @@ def test_the_wheel_holds_all_of_our_packages_the_shells_files_and_nothing_else(t
 
 
 def test_each_attack_of_the_threat_model_names_tests_that_exist() -> None:
-    rows = re.findall(
-        r"(?m)^\|.*", (ROOT / "docs/explanation/threat-model.md").read_text().partition("\n## ")[2]
-    )
-    named = [
-        re.findall(r"`(test_\w+)`", row)
-        for row in rows
-        if not row.startswith(("| attack |", "| attacker |", "|---"))
-    ]
+    page = (ROOT / "docs/explanation/threat-model.md").read_text()
+    rows = re.findall(r"(?m)^\|.*", page.partition("\n## Attacks and defenses\n")[2])
+    headers = ("| Attack |", "| Attacker |", "|---")
+    named = [re.findall(r"`(test_\w+)`", row) for row in rows if not row.startswith(headers)]
     sources = "".join(path.read_text() for path in files_ending(".py") if path.name.startswith("test_"))
     assert len(named) > 100
     assert all(named)
