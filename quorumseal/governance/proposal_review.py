@@ -25,7 +25,13 @@ from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of, unblocks_of
+from quorumseal.rules.policy_settings import (
+    PolicySettings,
+    agent_keys_of,
+    products_of,
+    settings_of,
+    unblocks_of,
+)
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 
@@ -99,8 +105,7 @@ def _new_product_effects(old: Policy, new: Policy) -> Iterator[PolicyNotice]:
         "release key": {product for key in new.release_keys for product in key.products},
         "required source repository": {source.product for source in settings.sources or ()},
     }
-    before, after = ({name for rule in policy.rules for name in rule.products} for policy in (old, new))
-    for product in sorted(after - before):
+    for product in sorted(products_of(new) - products_of(old)):
         if missing := [what for what, products in having.items() if products and product not in products]:
             yield notice("product_starts_without", product=product, missing=missing)
 

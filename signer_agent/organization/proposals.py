@@ -61,8 +61,8 @@ from signer_agent.signing.confirmations import await_confirmations
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
-_ADDITIONS: Final = frozenset({"signer_added", "key_added", "passkey_added", "rule_added"})
-"""The kinds of change that users do not need to learn of before the next release."""
+_ADDITIONS: Final = frozenset({"signer_added", "key_added", "passkey_added", "rule_added", "witnesses"})
+"""The kinds of change that users do not need to learn of before the next release, if they only add."""
 
 
 class KeyChangeOptions:
@@ -309,7 +309,7 @@ def _draw_adopted(
     await_confirmations(agent, screen)
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
-    if not all(change.kind in _ADDITIONS for change in review.differences):
+    if not all(change.kind in _ADDITIONS and change.weakens for change in review.differences):
         viewer = Viewer(
             options=agent.home.option,
             status_file=try_save_status_file(agent),

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the first tutorial, and the guides about an organization's policy, signers, and keys."""
+
+import re
+import time
+from datetime import UTC, datetime
+
+import pytest
+
+from tests.docs.guide import Example, Guide, RunningExample, check_output, read_examples
+from tests.harness.process_org import OPERATOR, ProcessOrg
+
+pytestmark = pytest.mark.slow
+PLAIN = "--new-key --no-passphrase --no-at-login"
+
+
+def invitations_in(output: str) -> dict[str, str]:
+    return {name: line for line, name in re.findall(r"quorumseal join '?((\w+)@[^\s']+)", output)}
+
+
+def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> None:
+    guide = Guide("tutorials/first-release.md", team)
+    invited = invitations_in(
+        guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address}")
+    )
+    team.serve()
+    # The page shows Bob's single command in three steps, and says in prose that he types "yes".
+    page = re.sub(r"(?s)```\n\nBob leaves.*?```text\n", "[...]\n", guide.text)
+    page = re.sub(r"(?s) cancel:\n```.*?```text\n", " cancel: yes\n", page, count=1)
+    [shown] = (example.output for example in read_examples(page) if "quorumseal join" in example.command)
+    bob = RunningExample(team, "bob", Example(f"quorumseal join {invited['bob']} {PLAIN}", shown))
+    while "Waiting for" not in bob.printed and bob.process.poll() is None:
+        time.sleep(0.05)
+    for other in [team.spawn(name, f"join {invited[name]} {PLAIN} --yes") for name in ("alice", "carol")]:
+        team.finish(other)
+    bob.finish()
+
+    guide.run("alice", "echo hello")
+    for name in "bob", "carol":
+        team.copy_to(name, team.computer("alice") / "widget-1.0.txt")
+    guide.run("alice", "quorumseal request")
+    guide.run("bob", "quorumseal list")
+    guide.run("bob", "quorumseal approve")
+    guide.run("carol", "quorumseal approve")
+    for command in "quorumseal fetch", "mkdir", "cp":
+        guide.run("alice", command)
+    home = team.computer("alice") / ".quorumseal"
+    guide.run("alice/download", "quorumseal policy show", add=f"--home {home}")
+    guide.run("alice/download", "quorumseal verify")
+    guide.run("alice/download", "echo x")
+    guide.run("alice/download", "quorumseal verify", exit_code=3)
+    guide.check_all_ran("quorumseal coordinator run", "quorumseal join")  # Both ran above.
+
+
+def test_an_organization_is_created_from_a_policy_file(team: ProcessOrg) -> None:
+    guide = Guide("how-to/create-organization.md", team)
+    (team.computer(OPERATOR) / "policy.toml").write_text(guide.block("toml"))
+    guide.run(OPERATOR, "quorumseal policy check")
+    invited = invitations_in(
+        guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address}")
+    )
+    team.serve()
+    others = [team.spawn(name, f"join {invited[name]} {PLAIN} --yes") for name in ("bob", "carol")]
+    guide.values["INVITATION"] = invited["alice"]
+    guide.run("alice", "quorumseal join", add=PLAIN)
+    for other in others:
+        assert "No verification code was compared" in team.finish(other).text
+    guide.run("alice", "quorumseal policy show")
+    guide.check_all_ran("quorumseal coordinator run")  # The harness started the coordinator.
+
+
+def test_init_warns_about_a_role_that_no_rule_can_require(team: ProcessOrg) -> None:
+    signers = "--signer alice=engineering,security --signer bob=release"
+    shown = team.run(OPERATOR, f"coordinator init acme --product widget {signers} --listen {team.address}")
+    assert re.search(r"! No rule uses the \w+ role of alice", shown.text)
+
+
+def test_a_signer_is_added_and_removed(team: ProcessOrg) -> None:
+    guide = Guide("how-to/signers.md", team.create_organization())
+    guide.values["INVITATION"] = invitations_in(guide.run(OPERATOR, "quorumseal coordinator invite"))["dave"]
+    guide.run("dave", "quorumseal join", add=PLAIN)
+    guide.run("alice", "quorumseal policy edit --add dave=engineering")
+    assert "status file" not in guide.run("bob", "quorumseal policy sign")
+    team.release("1.0", by="dave")
+    assert team.state("1.0") == "approved"
+    shown = guide.run("alice", "quorumseal policy edit --add dave=legal", add="--yes")
+    check_output("1 approval each from engineering, release, security, and legal", shown)
+    guide.run("alice", "quorumseal policy edit --remove")
+    proposals = team.run("bob", "policy show --json").json["proposals"]
+    guide.run("bob", "quorumseal policy sign", add=proposals[-1]["proposal"])
+    guide.check_all_ran()
+
+
+def test_a_product_is_added_and_the_policy_is_changed(team: ProcessOrg) -> None:
+    guide = Guide("how-to/add-product.md", team.create_organization())
+    guide.run("alice", "quorumseal policy edit")
+    assert "status file" not in guide.run("bob", "quorumseal policy sign")
+    team.run("alice", f"request gadget@1.0 {team.build('1.0')} --yes")
+    guide.check_all_ran()
+
+    guide, file = Guide("how-to/change-policy.md", team), team.computer("alice") / "policy.toml"
+    team.run("alice", "cancel gadget@1.0 --reason Later --yes")
+    guide.run("alice", "quorumseal policy show")
+    file.write_text(file.read_text().replace('deadline = "3bd"', 'deadline = "5bd"'))
+    guide.run("alice", "quorumseal policy check")
+    guide.run("alice", "quorumseal policy edit policy.toml")
+    guide.run("bob", "quorumseal policy sign")
+    guide.run("alice", "quorumseal policy edit --renew", add="--yes")
+    guide.check_all_ran()
+
+
+def test_no_one_is_asked_to_publish_a_status_file_that_has_a_url(team: ProcessOrg) -> None:
+    team.create_organization(options="--url https://releases.acme.example").release("1.0")
+    team.run("alice", "revoke widget@1.0 --reason Broken --yes")
+    revoked = team.run("bob", "approve widget@1.0 --yes")
+    team.run("alice", "policy edit --renew-root --yes")
+    for result in revoked, team.sign_proposal("bob"):
+        assert "status file at: https://releases.acme.example/bundles/status.json" in result.text
+        assert "publish the updated" not in result.text
+
+
+def test_a_key_is_rotated(team: ProcessOrg) -> None:
+    guide = Guide("how-to/rotate-key.md", team.create_organization())
+    guide.run("carol", "quorumseal key rotate", add="--no-passphrase")
+    guide.run("alice", "quorumseal policy sign")
+    guide.run("bob", "quorumseal policy sign")
+    guide.run("carol", "quorumseal key rotate --spare", add="--no-passphrase --yes")
+    guide.check_all_ran()
+
+
+def test_the_team_recovers_from_a_stolen_laptop(team: ProcessOrg) -> None:
+    guide = Guide("how-to/stolen-key.md", team.create_organization())
+    team.release("1.0")
+    team.run("alice", "list")  # Her copy of the log shows that 1.0 is older than the theft.
+    guide.values["2027-03-01T18:00"] = datetime.now(UTC).isoformat()
+    team.release("1.1")
+    guide.run("alice", "quorumseal key block")
+    [arguments] = re.findall("quorumseal join (.*)", guide.run("bob", "quorumseal key block"))
+    guide.values["INVITATION --code CODE"] = arguments
+    guide.run("carol-new", "quorumseal join", add=PLAIN)
+    guide.run("alice", "quorumseal policy sign --since")
+    guide.run("bob", "quorumseal policy sign")
+    guide.run("alice", "quorumseal request")
+    for name in "bob", "carol-new":
+        team.computer(f"{name}/archive")
+        team.copy_to(f"{name}/archive/widget@1.1", team.computer("alice") / "widget-1.1.tar.gz")
+    guide.run("bob", "quorumseal approve")
+    team.run("carol-new", "approve --reapprove archive --yes")
+    assert [team.state(version) for version in ("1.0", "1.1")] == ["approved", "approved"]
+    guide.check_all_ran()
