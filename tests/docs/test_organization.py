@@ -26,7 +26,7 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     team.serve()
     # The page shows Bob's single command in three steps, and says in prose that he types "yes".
     page = re.sub(r"(?s)```\n\nBob leaves.*?```text\n", "[...]\n", guide.text)
-    page = re.sub(r"(?s) cancel:\n```.*?```text\n", " cancel: yes\n", page, count=1)
+    page = re.sub(r"(?s) cancel:\n```.*?```text\n", " cancel: yes\n[...]\n", page, count=1)
     [shown] = (example.output for example in read_examples(page) if "quorumseal join" in example.command)
     bob = RunningExample(team, "bob", Example(f"quorumseal join {invited['bob']} {PLAIN}", shown))
     while "Waiting for" not in bob.printed and bob.process.poll() is None:

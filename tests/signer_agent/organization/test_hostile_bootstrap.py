@@ -78,7 +78,8 @@ def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
 
 
 def test_yes_without_a_code_neither_signs_nor_trusts(alice: Founder) -> None:
-    for items in [alice.founding()], log_of(InMemoryOrg(at=now() - DAY)):
+    offers: list[list[Item]] = [[alice.founding()], log_of(InMemoryOrg(at=now() - DAY))]
+    for items in offers:
         assert alice.join(items, "--yes") == 3
         assert "--yes also requires --code" in " ".join(alice.screen.split())
         assert not alice.out.exists()
