@@ -28,7 +28,7 @@ def join(guide: Guide, computer: str, add: str = "") -> None:
     """Run the guide's invitation and its ``join``, and remember the fingerprint that ``join`` prints."""
     invited = guide.run(OPERATOR, "quorumseal coordinator invite")
     guide.values["INVITATION"] = re.findall(r"quorumseal join (\S+)", invited)[0]
-    if fingerprints := re.findall(r"SHA256:[\w+/]{43}", guide.run(computer, "quorumseal join", add=add)):
+    if fingerprints := re.findall(r"(?:\d{5}-){9}\d{5}", guide.run(computer, "quorumseal join", add=add)):
         guide.values["FINGERPRINT"] = fingerprints[0]
 
 
