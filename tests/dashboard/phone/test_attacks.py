@@ -193,6 +193,7 @@ def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
     assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1")] == [1, 1, 0]
     assert phone.words.index("was not read") < phone.words.index("Fine")
     assert phone.words.count("Fine") == 50
+    assert phone.words.index("alice did not report") < phone.words.index(FAILED.says)
     phone.tap("Approve anyway…", "Warnings that you accept")
     phone.write("Called rita.")
     phone.tap("Accept 2 warnings and approve", "You approved")

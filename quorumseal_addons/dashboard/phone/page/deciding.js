@@ -77,15 +77,15 @@ function* drawVerdicts(task, warnings) {
   } else if (action == 'release') yield verdict('unknown', `Reviewed by ${listNames(reviewers)}`, DISCLAIMER)
 }
 
-/** The page's own findings have a separate section, so that a signer cannot forge one of them. */
+/** The page's own findings come first in a separate section, so that a signer can neither forge nor bury one of them. */
 function drawFindings(findings) {
   const signed = findings.filter(({by}) => by.length), signers = [...new Set(signed.flatMap(({by}) => by))].sort()
   const draw = finding => element('li', '', icon(finding.mark), element('p', '', element(isWarning(finding) ? 'b' : 'span', '', visible(finding.says))),
     element('small', '', finding.by.length < signers.length ? listNames(finding.by) : ''),
     ...finding.quotes.map(quote => element('blockquote', 'theirs', element('code', '', visible(quote)))))
   return [
-    ...section([`Reported by ${listNames(signers)} from their own review`], signed.map(draw)),
     ...section(['Findings on this phone'], findings.filter(({by}) => !by.length).map(draw)),
+    ...section([`Reported by ${listNames(signers)} from their own review`], signed.map(draw)),
   ]
 }
 
