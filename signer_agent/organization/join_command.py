@@ -75,6 +75,11 @@ def run(options: Options) -> int:
     is_air_gapped = bool(options.out or options.source)
     is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
     invitation, sent_code = (None, None) if is_resuming else _read_invitation_line(options.line)
+    if options.yes and sent_code is not None and options.code is None:
+        # The operator writes the invitation, and could append the code of an organization that they invented.
+        reason = "--yes also requires --code, and does not accept a code that came with the invitation"
+        next_step = "Get the verification code from a colleague's screen, and add --code CODE."
+        raise UserFacingError("join.code", reason, next_step)
     options.code = sent_code if options.code is None else options.code
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:

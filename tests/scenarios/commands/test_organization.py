@@ -102,9 +102,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     assert revoked.text.endswith(sign)
     give_status(team, revoked)
     assert team.verify("1.2").code == "release.revoked"
-    (team.computer("carol-new") / "message").write_text(line)
-    with (team.computer("carol-new") / "message").open() as message:
-        joined = team.finish(team.spawn("carol-new", f"join {PLAIN}", stdin=message))
+    joined = team.run("carol-new", f"{line.removeprefix('quorumseal ')} {PLAIN}")
     assert "The verification code matches" in joined.text
     assert joined.text.endswith(sign)
     [new] = re.findall(r"Signing key (\S+)", joined.text)

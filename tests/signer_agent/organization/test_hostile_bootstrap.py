@@ -172,3 +172,15 @@ def test_a_home_serves_one_name(alice: Founder) -> None:
     assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
     # The length of the path decides where the line wraps.
     assert "is already the agent home of alice at acme" in " ".join(alice.screen.split())
+
+
+def test_a_code_inside_the_invitation_does_not_let_yes_trust_an_invented_organization(alice: Founder) -> None:
+    invented = InMemoryOrg(at=now() - DAY)
+    code = format_log_verification_code(invented.state)
+    for line in f"{LINE} --code {code}", f"quorumseal join {LINE} --code {code}":
+        assert alice.join(log_of(invented), line, "--yes") == 3
+        assert "--yes also requires --code" in " ".join(alice.screen.split())
+        assert not alice.trust_file.exists()
+        assert alice.join(log_of(invented), line, "--yes", "--code", "") == 3
+    assert alice.join(log_of(invented), f"{LINE} --code 0000") == 3  # Without --yes, the code is checked.
+    assert alice.join(log_of(invented), LINE, "--yes", "--code", code) == 0
