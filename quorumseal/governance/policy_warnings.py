@@ -24,6 +24,8 @@ from quorumseal.suggestions import find_suggestion
 
 RENEWAL_NOTICE: Final = timedelta(days=60)
 """How long before a policy expires the warnings about its expiry begin."""
+MAX_COMPARED_ROLES: Final = 32
+"""Limits the search for misspelled roles, which could take hours in a hostile policy with many roles."""
 
 
 def find_warnings(root: Root, policy: Policy, *, at: datetime) -> list[PolicyNotice]:
@@ -50,10 +52,13 @@ def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
     used |= {requirement.role for rule in policy.rules for requirement in rule.quorum}
     groups = policy.persons, {signer.name for signer in root.signers}
     machine_witnesses = set(witnesses_of(policy).names) - policy.persons
-    for role, names in members_by_role({signer.name: signer.roles for signer in policy.signers}).items():
-        if role in used or set(names) in groups or machine_witnesses.issuperset(names):
-            continue
-        if similar := find_suggestion(role, used):
+    unused = [
+        (role, names)
+        for role, names in members_by_role({signer.name: signer.roles for signer in policy.signers}).items()
+        if not (role in used or set(names) in groups or machine_witnesses.issuperset(names))
+    ]
+    for role, names in unused[:MAX_COMPARED_ROLES]:
+        if similar := find_suggestion(role, sorted(used)[:MAX_COMPARED_ROLES]):
             yield notice("misspelled_role", role=role, names=names, similar=similar)
         else:
             yield notice("unused_role", role=role, names=names)

@@ -71,6 +71,23 @@ def test_a_misspelled_role_gets_a_suggestion() -> None:
     assert "Did you mean security?" in notice_texts(find_unused_roles(org.state.root, policy))[0]
 
 
+def test_a_policy_with_many_roles_cannot_stall_the_search_for_misspellings(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    org, compared = OrgFromPolicyFile(), list[str]()
+    used, unused = (frozenset(f"{kind}{number}" for number in range(500)) for kind in ("used", "unused"))
+    (first, *signers), (release, *rules) = org.state.policy.signers, org.state.policy.rules
+    policy = replace(
+        org.state.policy,
+        signers=(replace(first, roles=used | unused), *signers),
+        rules=(replace(release, veto=used), *rules),
+    )
+    target = "quorumseal.governance.policy_warnings.find_suggestion"
+    monkeypatch.setattr(target, lambda _, choices: compared.extend(choices))
+    assert 0 < len([*find_unused_roles(org.state.root, policy)]) < 50
+    assert len(compared) < 2000
+
+
 @pytest.mark.parametrize(
     "file",
     [
