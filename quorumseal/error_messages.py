@@ -378,8 +378,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("caller.clock", "Your clock differs too much from the coordinator's", *_CLOCK),
     ("caller.not_allowed", "An invitation can be used only to join", "To finish joining, run:", "join"),
     # This message shows no facts, because a malicious coordinator could use them to name its own package.
+    # It has no command either, because one that installs "." could run a release that is under review.
     ("caller.version", "The coordinator no longer supports this version of Quorumseal",
-     "Install the latest version from the same source as this one: pipx install --force '.[agent]'"),
+     "Install the latest version from the same source as this one."),
     ("caller.token", "The authentication token is missing or malformed", *_UPGRADE),
     ("message.malformed", "The message that was sent has an invalid {field}", *_UPGRADE),
     ("message.malformed", "The message that was sent is malformed", *_UPGRADE),

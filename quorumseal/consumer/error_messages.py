@@ -27,9 +27,10 @@ _FULL_APPROVAL: Final = f"{_RATIFIED} If there is none, use another version."
 # that was being read.
 # fmt: off
 EXPLANATIONS: Final = (
+    # A mirror can cause this error, so a command that installs "." could run the unverified download.
     ("format.unknown",
      "{document} is not {kind}, or uses a format or signature scheme that this version does not support",
-     "Check that you specified the right file. If you did, upgrade Quorumseal: pipx install --force ."),
+     "Check that you specified the right file. If you did, upgrade Quorumseal from its original source."),
     ("format.malformed", "your trust file {trust} is invalid ({detail})",
      "Correct the file. docs/reference/files.md describes its fields."),
     ("format.malformed", "{document} is damaged ({detail})", _DOWNLOAD_AGAIN),

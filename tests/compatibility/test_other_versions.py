@@ -23,14 +23,16 @@ def contents_of(directory: Path) -> dict[Path, bytes]:
 
 
 @pytest.mark.parametrize("name", ["widget@1.0.quorumseal.json", "status.json", "trust.json"])
-def test_a_file_of_a_later_format_says_what_to_install(
+def test_a_file_of_a_later_format_asks_for_an_upgrade_but_not_from_the_download_directory(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(shutil.copytree(FROZEN[0] / "consumer", tmp_path / "consumer"))
     Path(name).write_text(Path(name).read_text().replace('/v1"', '/v2"', 1))
     files = "--trust trust.json --status status.json --bundle widget@1.0.quorumseal.json"
     assert main(f"verify widget-1.0.tar.gz {files} --at {soon_after(FROZEN[0]).isoformat()}".split()) == 3
-    assert "pipx install --force . [format.unknown]" in " ".join(capsys.readouterr().err.split())
+    error = " ".join(capsys.readouterr().err.split())
+    assert error.endswith("upgrade Quorumseal from its original source. [format.unknown]")
+    assert "install" not in error
 
 
 @pytest.mark.parametrize(
@@ -58,7 +60,11 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
         monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
         assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "caller.version"
         error = error_of(served.link("dan").read_log, None, 0)
-        assert "pipx install --force '.[agent]'" in explain_to_member(error).next_step
+        told = explain_to_member(
+            error
+        )  # Any coordinator can send this error, so it must not offer a command.
+        assert told.next_step == "Install the latest version from the same source as this one."
+        assert not told.command
         monkeypatch.setattr("quorumseal.wire.rpc_failover.VERSION", "2.0.0")
         assert served.link("dan").read_log(None, 0).entries
 
