@@ -142,7 +142,11 @@ def _read_entry(
 
     is_image = fields.text("type") == "container"
     fields.require_constant("type", "container" if is_image else "file")
-    trust = path_in("public_key") if "public_key" in fields else trust
+    if "public_key" in fields:
+        # Otherwise, whoever wrote the manifest could replace the trust file that the user chose.
+        if trust is not None:
+            raise FormatError(f"{fields.path('public_key')} is not allowed, because --trust was specified")
+        trust = path_in("public_key")
     if trust is None:
         raise FormatError(f"{fields.path('public_key')} is missing, and --trust was not specified")
     entry_options = replace(

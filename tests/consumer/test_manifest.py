@@ -46,10 +46,20 @@ def test_a_wrong_file_condemns_no_other(downloads: ConsumerDir, bundle: dict[str
 def test_paths_are_relative_to_the_list_and_each_entry_may_have_its_own_trust(downloads: ConsumerDir) -> None:
     downloads.put("ci/other.json", write_file(replace(downloads.acme.trust, root="sha256:" + "0" * 64)))
     downloads.put("ci/widget.tar.gz", GOOD)
-    entry = {"path": "widget.tar.gz", "signature": f"../{BUNDLE}"}
+    entry = {"path": "widget.tar.gz", "signature": f"../{BUNDLE}", "public_key": "../trust.json"}
     others = (entry | {"public_key": name} for name in ("other.json", "widget.tar.gz"))
     options = write_list(downloads, entry, *others, entry | {"version": "2.0"}, name="ci/list.json")
-    assert codes(downloads, options) == (3, [None, "root.not_pinned", "format.malformed", "release.other"])
+    ran = downloads.run(f"verify {options} --json")
+    found = [result.get("code") for result in ran.json["artifacts"]]
+    assert (ran.exit, found) == (3, [None, "root.not_pinned", "format.malformed", "release.other"])
+
+
+def test_a_manifest_cannot_replace_the_trust_file_of_the_command_line(downloads: ConsumerDir) -> None:
+    downloads.put("attacker.json", write_file(downloads.acme.trust))
+    downloads.put("trust.json", write_file(replace(downloads.acme.trust, root="sha256:" + "0" * 64)))
+    ran = downloads.verify(write_list(downloads, {"path": "widget.tar.gz", "public_key": "attacker.json"}))
+    assert ran.exit != 0
+    assert "is not allowed, because --trust was specified" in ran.text
 
 
 def test_the_exit_code_is_that_of_the_gravest_error(downloads: ConsumerDir) -> None:
