@@ -3,7 +3,7 @@
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Protocol
+from typing import ClassVar, Protocol
 
 from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
@@ -13,6 +13,8 @@ from quorumseal.record.severity import Severity
 
 class DiagnosticResult(Frozen):
     """The result of one check. Any untrusted text in the fields must already be escaped."""
+
+    OUTPUT_NAMES: ClassVar = {"mark": "severity", "says": "message"}
 
     mark: Severity
     says: str

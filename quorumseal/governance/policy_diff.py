@@ -157,7 +157,7 @@ def _compare_roots(old_root: Root, old: Policy, new_root: Root, new: Policy) -> 
     if was == now:
         yield change("root_renewed", "root", administrators=now)
     gains = not _memberships(new_root) <= _memberships(old_root)
-    yield from _changed("root", was, now, weakens=gains or _requires_less(old_root.quorum, new_root.quorum))
+    yield from _changed("root", was, now, weakens=gains or requires_less(old_root.quorum, new_root.quorum))
     # Keys that the policy also gains or loses have already been reported by _compare_keys.
     old_keys, new_keys = _signing_keys(old_root), _signing_keys(new_root)
     was_offline, is_offline = old_keys - _signing_keys(old), new_keys - _signing_keys(new)
@@ -175,7 +175,7 @@ def _memberships(root: Root) -> set[tuple[str, str]]:
     return {(signer.name, role) for signer in root.signers for role in signer.roles}
 
 
-def _requires_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -> bool:
+def requires_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -> bool:
     """Return whether the new quorum drops a role, lowers a threshold, or drops a required check."""
     now = {requirement.role: requirement for requirement in new}
     return any(
@@ -194,7 +194,7 @@ def _compare_rules(old: Policy, new: Policy) -> Iterator[PolicyChange]:
         grouped[action, before.get((action, product)), after.get((action, product))].append(product)
     for (action, was, now), products in grouped.items():
         if was != now:
-            weakens = _is_weaker(action, was, now)
+            weakens = is_weaker_rule(action, was, now)
             kind = "rule_added" if was is None else "rule_removed" if now is None else "rule_changed"
             yield change(kind, str(action), products=products, old=was, new=now, weakens=weakens)
 
@@ -204,12 +204,13 @@ def _rules_by_product(policy: Policy) -> dict[tuple[Action, str], Rule]:
     return {(rule.action, product): rule for products, rule in bare for product in sorted(products)}
 
 
-def _is_weaker(action: Action, was: Rule | None, now: Rule | None) -> bool:
+def is_weaker_rule(action: Action, was: Rule | None, now: Rule | None) -> bool:
+    """Return whether changing, adding, or removing a rule may allow what was not possible before."""
     if was is None or now is None:
         # A new rule grants authority. Removing a revoke or hold rule removes a way to stop a release.
         return was is None or not action.releases
     return (
-        _requires_less(was.quorum, now.quorum)
+        requires_less(was.quorum, now.quorum)
         or now.requester_counts > was.requester_counts
         # Removing a requester role also weakens: a machine that can no longer request may approve (C4).
         or now.requesters != was.requesters

@@ -33,11 +33,6 @@ class PolicyChange(PolicyNotice):
     weakens: bool
     """Whether the change may allow a release that was not possible before, or gives anyone more authority."""
 
-    @property
-    def adds_key(self) -> bool:
-        """Whether the change lists a new or altered key for a signer, an agent, or a witness."""
-        return self.kind.startswith(("key_added", "passkey_added", "root_key_added", "second_key_"))
-
 
 class PolicyError(QuorumsealError):
     """A ``policy.toml`` file or a proposal is not acceptable.

@@ -38,8 +38,9 @@ from quorumseal_addons.audit.screens import (
 ABOUT: Final = """\
 Replay the whole log and verify every signature. Then list the coordinator's
 rule violations, and all exceptions: permitted departures from the normal
-process, such as break-glass releases. For an audit pack, also regenerate each
-file from the pack's log and compare the two versions.
+process, such as break-glass releases. Routine policy changes are listed
+separately. For an audit pack, also regenerate each file from the pack's log
+and compare the two versions.
 
 Exit codes: 0 if nothing was found; 3 if there are rule violations, exceptions,
 or modified files; 7 if nothing was found but the audit is incomplete."""
@@ -67,7 +68,11 @@ def run(options: Options) -> int:
         code = ExitCode.REFUSED if differences or summary.count else code
         if options.json:
             print_json(
-                {"done": code is ExitCode.DONE, "pack_defects": differences, **summary_json(summary, audit)}
+                {
+                    "done": code is ExitCode.DONE,
+                    "pack_differences": differences,
+                    **summary_json(summary, audit),
+                }
             )
             return code
         screen = Screen(sys.stdout)

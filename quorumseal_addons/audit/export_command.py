@@ -29,6 +29,7 @@ from quorumseal.rules.ceremony_state import end_reason_of
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_notes import find_ticket
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -44,7 +45,14 @@ from quorumseal_addons.audit.log_source import (
 from quorumseal_addons.audit.log_verification.context import AuditContext, Period
 from quorumseal_addons.audit.log_verification.formatting import find_request, request_of, statement_noun
 from quorumseal_addons.audit.log_verification.split_views import check_split_view_proofs
-from quorumseal_addons.audit.pack import FORKS, PAGES, SampleSpec, SizeOption, add_size_option, write_pack
+from quorumseal_addons.audit.pack import (
+    PAGES,
+    SPLIT_VIEWS,
+    SampleSpec,
+    SizeOption,
+    add_size_option,
+    write_pack,
+)
 from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, verdict_of
 from quorumseal_addons.audit.screens import draw_coverage
 
@@ -173,11 +181,11 @@ def _write(audit: AuditContext, sample: SampleSpec | None, directory: str) -> Au
 def _draw(
     screen: Screen, summary: AuditSummary, audit: AuditContext, directory: str, source: LogSource
 ) -> None:
-    releases = f"{count_text(summary.releases, 'release')} {audit.period.text}"
+    releases = f"{count_text(summary.releases, 'release')} {audit.period_text}"
     screen.say(Severity.FACT, f"Wrote the audit pack {shell_quote(directory)}, which covers {releases}.")
     screen.say(*verdict_of(summary, audit))
     if audit.split_views:
-        proof = shell_quote(str(Path(directory, FORKS)))
+        proof = shell_quote(str(Path(directory, SPLIT_VIEWS)))
         screen.say(Severity.CRITICAL, f"{proof} proves a split view to anyone who has a copy of the log.")
     draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
@@ -226,10 +234,11 @@ def write_entries(entries: Iterable[bytes], position: int, history: LogHistory) 
             "type": entry.type,
             "statement": statement_noun(statement) if statement else None,
             "signer": statement.signer if statement else None,
-            "ending": end_reason_of(entry) if has_ended else None,
+            "end_reason": end_reason_of(entry) if has_ended else None,
             "action": request.action if request else None,
             "product": request.product if request else None,
             "version": request.version if request else None,
+            "ticket": find_ticket(request) if request else None,
             "request": request.digest if request else None,
             "entry": data.decode(),
         }

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Annotated, Final, TextIO
+from typing import TYPE_CHECKING, Annotated, Final, TextIO
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
@@ -49,10 +49,13 @@ from quorumseal_addons.audit.queries.summary import (
     verdict_of,
 )
 
+if TYPE_CHECKING:
+    from quorumseal_addons.dashboard.static_export import AuditNote
+
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
 LOG: Final = "log.transfer"
-FORKS: Final = "forks.transfer"
+SPLIT_VIEWS: Final = "split-views.transfer"
 PAGES: Final = "pages"
 MAX_SAMPLE_SIZE: Final = 10_000
 _MAX_UNEXPECTED_FILES: Final = 100
@@ -99,24 +102,18 @@ class PackPageWriter:
 
     def finish(self, summary: AuditSummary) -> None:
         """Write the summary page and all other remaining files, after the last release has been added."""
-        audit = self._audit
-        notes = {
-            QUERIES[name][0].heading: [
-                self._note(
-                    at=row.at,
-                    mark=row.mark,
-                    says=row.says,
-                    details=row.details,
-                    wrote=row.wrote,
-                    release=self._pages.find_row(str(row.cells.get("release", ""))),
-                )
-                for row in rows
-            ]
-            for name, rows in summary.exceptions.items()
-        }
+
+        def note(row: AuditRow) -> "AuditNote":
+            release = self._pages.find_row(str(row.cells.get("release", "")))
+            return self._note(
+                at=row.at, mark=row.mark, says=row.says, details=row.details, wrote=row.wrote, release=release
+            )
+
+        audit, changes = self._audit, [*map(note, summary.changes)]
+        notes = {QUERIES[name][0].heading: [*map(note, rows)] for name, rows in summary.exceptions.items()}
         verdict, gaps = verdict_of(summary, audit), find_gaps(audit)
         for name, content in self._pages.draw_rest(
-            audit.period.text, verdict, notes, gaps=gaps, limits=LIMITS
+            audit.period_text, verdict, notes, changes=changes, gaps=gaps, limits=LIMITS
         ):
             (self._directory / name).write_bytes(content)
 
@@ -152,7 +149,7 @@ def read_manifest(directory: str) -> PackManifest:
 def read_pack(directory: str) -> Iterator[Item]:
     """Yield a pack's log pages, attachments, and split-view proofs, without verifying them."""
     yield from read_transfer_file(str(Path(directory, LOG)))
-    if os.path.lexists(forks := Path(directory, FORKS)):
+    if os.path.lexists(forks := Path(directory, SPLIT_VIEWS)):
         yield from read_transfer_file(str(forks))
 
 
@@ -197,7 +194,7 @@ def write_pack(
                 (directory / "evidence" / digest.partition(":")[2]).write_bytes(attachment.content)
     write_transfer_file(str(directory / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
     if audit.split_views:
-        write_transfer_file(str(directory / FORKS), audit.split_views.values())
+        write_transfer_file(str(directory / SPLIT_VIEWS), audit.split_views.values())
     sums = [f"{_hash(directory / name)}  {name}\n" for name in sorted(_list_files(directory))]
     _write(directory / CHECKSUMS, sums)
     return summary

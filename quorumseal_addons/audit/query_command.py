@@ -62,7 +62,7 @@ def run(options: Options) -> int:
         rows = _run_query(audit, name, argument or "", options.size)
         if options.json:
             listed = [row.to_json() for row in rows]
-            print_json({"question": name, **coverage_json(audit), "count": len(listed), "rows": listed})
+            print_json({"query": name, **coverage_json(audit), "count": len(listed), "rows": listed})
         elif options.csv:
             sys.stdout.writelines(write_csv(query.columns.split(), rows))
             draw_coverage(Screen(sys.stderr), audit, at=datetime.now(UTC))
@@ -82,7 +82,7 @@ def _run_query(audit: AuditContext, name: str, argument: str, size: int) -> Iter
 
 def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, source: LogSource) -> None:
     query = _QUERIES[name]
-    answer = f"{count_text(len(rows), query.noun, query.plural)} {audit.period.text}"
+    answer = f"{count_text(len(rows), query.noun, query.plural)} {audit.period_text}"
     exceptions = sum(row.is_exception for row in rows) if query.heading else 0
     answer += f"; {count_text(exceptions, 'exception')}" if 0 < exceptions < len(rows) else ""
     uncertain = sum(row.mark is Severity.UNKNOWN for row in rows) if query.heading else 0

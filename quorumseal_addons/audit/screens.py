@@ -21,9 +21,9 @@ CHANGED_PACK: Final = "This pack was modified, or another Quorumseal version wro
 
 
 def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, source: LogSource) -> None:
-    """Print the overall result, followed by the first rows of each query that found a problem."""
+    """Print the overall result, the first rows of each query that found a problem, and routine changes."""
     screen.say(*verdict_of(summary, audit))
-    screen.add(f"{count_text(summary.releases, 'release')} {audit.period.text}")
+    screen.add(f"{count_text(summary.releases, 'release')} {audit.period_text}")
     for name, rows in summary.exceptions.items():
         if rows:
             screen.line()
@@ -32,6 +32,12 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
             if hidden := rows[MAX_ROWS_PER_QUERY:]:
                 screen.say(hidden[0].mark, f"and {len(hidden):,} more:", indent=GAP)
                 screen.command(GAP, source.command(f"query {name}"))
+    if summary.changes:
+        screen.line()
+        screen.line(f"Routine policy changes (not exceptions): {len(summary.changes):,}")
+        draw_rows(screen, summary.changes[-MAX_ROWS_PER_QUERY:])
+        if len(summary.changes) > MAX_ROWS_PER_QUERY:
+            screen.command(f"{GAP}To see the earlier changes too:", source.command("query policies"))
 
 
 def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:

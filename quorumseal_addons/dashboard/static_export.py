@@ -49,6 +49,7 @@ class PackPages:
         verdict: tuple[Severity, str],
         notes: Mapping[str, Sequence[AuditNote]],
         *,
+        changes: Sequence[AuditNote],
         gaps: Sequence[str],
         limits: Sequence[str],
     ) -> Iterator[tuple[str, bytes]]:
@@ -58,12 +59,20 @@ class PackPages:
             period: A description of the audited period.
             verdict: The severity and the one-line summary of the audit's result.
             notes: The exceptions that the audit found, by heading.
+            changes: The routine changes to the policy.
             gaps: Descriptions of what this audit could not check.
             limits: Descriptions of what no audit of a log can show.
         """
         frame, rows = self._frame, sorted(self._rows.values(), key=lambda row: row.at, reverse=True)
         pages: dict[str, dict[str, object]] = {
-            "audit": {"period": period, "verdict": verdict, "notes": notes, "gaps": gaps, "limits": limits},
+            "audit": {
+                "period": period,
+                "verdict": verdict,
+                "notes": notes,
+                "changes": changes,
+                "gaps": gaps,
+                "limits": limits,
+            },
             "releases": {"period": period[0].upper() + period[1:], "rows": rows, "totals": add_up(rows)},
             "people": {"page": OrganizationView(self._state, self._history)},
         }

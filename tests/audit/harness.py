@@ -58,8 +58,8 @@ def check(org: AuditHarness, options: str = "") -> CommandResult:
 
 def explained(org: AuditHarness, options: str = "") -> dict[str, list[str]]:
     """Return the messages of ``audit check``, grouped by query. Queries without results are omitted."""
-    found = json.loads(check(org, f"{options} --json").out)["to_explain"]
-    return {name: [row["says"] for row in rows] for name, rows in found.items() if rows}
+    found = json.loads(check(org, f"{options} --json").out)["exceptions"]
+    return {name: [row["message"] for row in rows] for name, rows in found.items() if rows}
 
 
 def ask(org: AuditHarness, question: str) -> Any:

@@ -189,7 +189,7 @@ def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach()
     org.force("note", sign(block, "rita").to_json())
     (violation,) = ask(org, "violations")
     assert violation["code"] == "left-open"
-    assert "left widget@1.0 open, although the request was invalid" in violation["says"]
+    assert "left widget@1.0 open, although the request was invalid" in violation["message"]
 
 
 def test_a_flood_of_one_breach_hides_no_other() -> None:
@@ -199,7 +199,7 @@ def test_a_flood_of_one_breach_hides_no_other() -> None:
     park_veto(org)
     *flood, last = ask(org, "violations")
     assert (len(flood), last["code"]) == (100, "parked")
-    assert "more of this kind" in flood[-1]["says"]
+    assert "more of this kind" in flood[-1]["message"]
 
 
 def act_at_random(org: AuditHarness, random: Random) -> None:
@@ -349,12 +349,12 @@ def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None
     resumed = org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
     rows = ask(org, "approvals")
     assert ([row["renews"] for row in rows], ask(org, "violations")) == ([None, original], [])
-    assert rows[1]["says"].endswith("by renewing an earlier approval without a new review")
+    assert rows[1]["message"].endswith("by renewing an earlier approval without a new review")
     false = approval("carol", resumed, org.now, "security", notes={"renews": original})
     org.force("statement", false.to_json(), resumed)
     force_commit(org, resumed)
     (violation,) = ask(org, "violations")
-    assert "The coordinator accepted carol's approval" in violation["says"]
+    assert "The coordinator accepted carol's approval" in violation["message"]
 
 
 def test_a_matching_confirmation_is_accepted_and_one_from_another_log_is_a_violation() -> None:

@@ -69,11 +69,13 @@ def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:
 def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte() -> None:
     org = eventful()
     assert run(f"audit export pack --sample dice --log {hand_over(org)}").exit == 0
-    assert {**json.loads(Path("pack/summary.json").read_text()), "done": False, "pack_defects": []} == run(
-        "audit check pack --trust trust.json --json"
-    ).json
+    assert {
+        **json.loads(Path("pack/summary.json").read_text()),
+        "done": False,
+        "pack_differences": [],
+    } == run("audit check pack --trust trust.json --json").json
     summary = json.loads(Path("pack/summary.json").read_text())
-    assert summary["to_explain"] == check(org, "--json").json["to_explain"]
+    assert summary["exceptions"] == check(org, "--json").json["exceptions"]
     assert len(Path("pack/records.jsonl").read_text().splitlines()) == summary["releases"] == 9
     waivers = run("audit query waivers --csv --log log --trust trust.json").out
     assert Path("pack/tables/waivers.csv").read_bytes().decode() == waivers
@@ -94,9 +96,9 @@ def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
     answer = run("audit check pack --trust trust.json --json").json
-    assert (answer["pack_defects"], answer["releases"]) == ([], 3)
+    assert (answer["pack_differences"], answer["releases"]) == ([], 3)
     beyond = run("audit check pack --trust trust.json --until 2024-02 --json").json
-    assert (beyond["pack_defects"], beyond["counts"]["missing"], len(beyond["doubts"])) == ([], 0, 1)
+    assert (beyond["pack_differences"], beyond["counts"]["missing"], len(beyond["gaps"])) == ([], 0, 1)
 
 
 def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -116,7 +118,7 @@ def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.Monkey
 def test_a_pack_does_not_depend_on_how_much_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {hand_over(eventful())}")
     monkeypatch.setattr(temporary_store, "MAX_CACHED_BYTES", 10_000)
-    assert run("audit check pack --trust trust.json --json").json["pack_defects"] == []
+    assert run("audit check pack --trust trust.json --json").json["pack_differences"] == []
 
 
 def rewrite(name: str, old: str, new: str) -> Callable[[Path], object]:
@@ -192,8 +194,10 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
     shutil.rmtree("split-view-pack", ignore_errors=True)
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
     packed = run("audit check split-view-pack --trust trust.json --json").json
-    assert (packed["pack_defects"], packed["counts"]["violations"]) == ([], 1)
-    assert "has signed two histories" in check(released(), "--against split-view-pack/forks.transfer").text
+    assert (packed["pack_differences"], packed["counts"]["violations"]) == ([], 1)
+    assert (
+        "has signed two histories" in check(released(), "--against split-view-pack/split-views.transfer").text
+    )
 
 
 def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:
@@ -239,11 +243,11 @@ def test_a_status_file_that_hides_a_revocation_is_found() -> None:
     Path("stale.json").write_bytes(write_file(StatusFile(signed=made[0], status=sign(made[1], "log"))))
     Path("true.json").write_bytes(org.status_file())
     found = [
-        check(org, f"--against {name}.json --json").json["to_explain"]["violations"]
+        check(org, f"--against {name}.json --json").json["exceptions"]["violations"]
         for name in ("old", "true", "stale")
     ]
     assert [len(rows) for rows in found] == [0, 0, 1]
-    assert "omits the revocation of widget@1.0" in found[2][0]["says"]
+    assert "omits the revocation of widget@1.0" in found[2][0]["message"]
 
 
 def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:

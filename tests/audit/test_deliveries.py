@@ -20,8 +20,8 @@ def test_failures_go_aheads_and_deliveries_are_listed_and_are_not_exceptions() -
     assert check(org).exit == 0
     assert [row["outcome"] for row in ask(org, "deliveries")] == ["failed", "refused", "delivered"]
     assert ask(org, "releases")[0]["deliveries"] == ["index: delivered", "site: pending"]
-    assert {row["what"] for row in ask(org, "signed pub")} == {"receipt"}
-    assert "go-ahead" in {row["what"] for row in ask(org, "signed bob")}
+    assert {row["type"] for row in ask(org, "signed pub")} == {"receipt"}
+    assert "go-ahead" in {row["type"] for row in ask(org, "signed bob")}
 
 
 @pytest.mark.parametrize(

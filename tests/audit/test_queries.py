@@ -51,7 +51,7 @@ def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague
     assert explained(org)["warnings"] == [
         "alice approved widget@1.0, accepting 1 warning: script; carol accepted 2 warnings: script and tests"
     ]
-    assert ask(org, "approvals")[1]["says"].endswith("accepting 2 warnings: script and tests")
+    assert ask(org, "approvals")[1]["message"].endswith("accepting 2 warnings: script and tests")
 
 
 @pytest.mark.slow
@@ -73,22 +73,21 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
                 "incident report submitted"
             ),
         ],
-        "policies": [
-            "alice and bob added keys to the policy",
-            "alice and bob changed the policy",
-        ],
+        "policies": ["alice and bob relaxed a control in the policy"],
         "warnings": ["alice approved widget@1.1, accepting 1 warning: script"],
         "disagreements": ["alice and carol had different findings for widget@1.1"],
         "waivers": ["alice and carol approved widget@3.3 with a waiver for scan"],
         "retries": ["bob and dan approved widget@1.2, which carol had rejected"],
         "revocations": ["alice and carol revoked widget@1.0"],
         "lifts": ["alice and carol approved widget@1.0, which lifted the revocation of widget@1.0"],
-        "extensions": ["rita extended the deadline for widget@1.1 to 13 Jan 2024, 09:02 UTC"],
     }
     answer = check(quarter)
     assert answer.exit == 3
     assert "A request can waive the scan check" in answer.text
-    assert "Also: Revoke dan's signing key" in answer.text
+    assert "Revoke dan's signing key" in answer.text.partition("Routine policy changes")[2]
+    assert [row["message"] for row in ask(quarter, "extensions")] == [
+        "rita extended the deadline for widget@1.1 to 13 Jan 2024, 09:02 UTC"
+    ]
     assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
 
@@ -113,8 +112,8 @@ def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
 @pytest.mark.slow
 def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: AuditHarness) -> None:
     [lost] = ask(quarter, "keys")
-    assert (lost["owner"], lost["why"], lost["mark"]) == ("dan", "Left on a train", "alarm")
-    assert [lost[column] for column in ("rested_on_it", "approved_again", "still_void")] == [
+    assert (lost["owner"], lost["reason"], lost["severity"]) == ("dan", "Left on a train", "alarm")
+    assert [lost[column] for column in ("affected_releases", "reapproved", "still_invalid")] == [
         ["widget@3.0", "widget@3.1"],
         ["widget@3.0"],
         ["widget@3.1"],
@@ -132,7 +131,7 @@ def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quar
     assert known_as in lost["keys"]
     for question in ("approvals", "signed dan"):
         assert {row["key"] for row in ask(quarter, question) if row["signer"] == "dan"} == {known_as}
-    assert lost["good_until"].startswith("2024-02-07")
+    assert lost["valid_until"].startswith("2024-02-07")
     assert "The key's signatures are valid up to 7 Feb 2024" in check(quarter).text
 
 
@@ -144,7 +143,8 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
     org.block("ci", "alice bob")
     org.change(signers=POLICY.signers[:3] + POLICY.signers[4:], revoked_keys=revoked_keys("dan"))
     assert [
-        (row["owner"], row["says"].partition(": ")[2], row["rested_on_it"]) for row in ask(org, "keys")
+        (row["owner"], row["message"].partition(": ")[2], row["affected_releases"])
+        for row in ask(org, "keys")
     ] == [
         ("rita", "alice voted to block it, without a quorum", []),
         (
@@ -163,7 +163,7 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
 @pytest.mark.parametrize("who", ["dan", key("dan").id, fingerprint(key("dan"))])
 def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarter: AuditHarness) -> None:
     rows = ask(quarter, f"signed {who}")
-    assert [(row["release"], row["needed"], row["mark"]) for row in rows] == [
+    assert [(row["release"], row["needed_for_quorum"], row["severity"]) for row in rows] == [
         ("widget@1.2", True, "fact"),
         ("widget@3.0", True, "warning"),
         ("widget@3.1", True, "warning"),
@@ -183,7 +183,7 @@ def test_people_are_told_with_their_roles_over_time() -> None:
         "carol",
         "dan",
     ]
-    assert [row["what"] for row in ask(org, "signed bob")] == ["policy", "policy"]
+    assert [row["type"] for row in ask(org, "signed bob")] == ["policy", "policy"]
 
 
 def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
@@ -194,7 +194,7 @@ def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None
     org.declare(Report, "alice", request=late.digest, text=org.attach("Sorry"))
     org.release("2.0")
     org.release("3.0", "break-glass")
-    assert [row["says"].rpartition("break-glass")[2] for row in ask(org, "break-glass")] == [
+    assert [row["message"].rpartition("break-glass")[2] for row in ask(org, "break-glass")] == [
         " request for widget@1.0 was rejected by carol",
         " release of widget@2.0: ratified only after it had expired; incident report submitted late",
         " release of widget@3.0: not ratified yet; no incident report yet",
@@ -208,10 +208,10 @@ def test_a_new_log_lists_what_it_dropped_which_is_an_alarm_in_a_recovery(log_key
     log = witnessed_log(origin="acme/2", by=log_key)
     org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
     org.log_key = log_key
-    assert [(row["mark"], row["dropped"]) for row in ask(org, "logs")] == [(mark, ["widget@1.0"])]
+    assert [(row["severity"], row["omitted"]) for row in ask(org, "logs")] == [(mark, ["widget@1.0"])]
 
 
-@pytest.mark.parametrize(("log_key", "exceptions"), [("log", set()), ("log/2", {"logs", "policies"})])
+@pytest.mark.parametrize(("log_key", "exceptions"), [("log", set()), ("log/2", {"logs"})])
 def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
     log_key: str, exceptions: set[str]
 ) -> None:
@@ -250,11 +250,11 @@ def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
     rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
-    assert [row["says"] for row in table] == [row["says"] for row in rows]
-    assert all(csv_row.keys() | {"mark"} == row.keys() for csv_row, row in zip(table, rows, strict=True))
+    assert [row["message"] for row in table] == [row["message"] for row in rows]
+    assert all(csv_row.keys() | {"severity"} == row.keys() for csv_row, row in zip(table, rows, strict=True))
     screen = run(line)
     assert screen.out.split()[1] == str(len(rows))
-    assert all(row["says"] in screen.text for row in rows)
+    assert all(row["message"] in screen.text for row in rows)
 
 
 @pytest.mark.slow

@@ -79,14 +79,16 @@ def test_agents_disagree_where_their_warnings_or_baselines_differ(
     alices: list[Finding], carols: list[Finding], expected: list[tuple[str, list[str]]]
 ) -> None:
     rows = ask(approved(("alice", *alices), ("carol", *carols)), "disagreements")
-    assert [(row["mark"], [text.partition(":")[0] for text in row["found"]]) for row in rows] == expected
+    assert [
+        (row["severity"], [text.partition(":")[0] for text in row["findings"]]) for row in rows
+    ] == expected
 
 
 def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
     three = (rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),)
     org = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
     assert ask(org, "disagreements") == []
-    assert "bob (by passkey) approved widget@1.0, accepting 1 warning" in ask(org, "warnings")[0]["says"]
+    assert "bob (by passkey) approved widget@1.0, accepting 1 warning" in ask(org, "warnings")[0]["message"]
 
 
 def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
@@ -110,8 +112,8 @@ def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
     )
     org.approve(asked, "alice")
     org.cosign_checkpoint()
-    assert ask(org, "warnings")[0]["warned"] == ["dan"]
-    assert ask(org, "disagreements")[0]["found"] == [
+    assert ask(org, "warnings")[0]["accepted_by"] == ["dan"]
+    assert ask(org, "disagreements")[0]["findings"] == [
         "reported only by dan, script: A new script runs\nnode setup.js"
     ]
 
@@ -126,7 +128,7 @@ def test_a_break_glass_is_asked_about_like_any_release() -> None:
     org.cosign_checkpoint()
     for question in ("warnings", "disagreements"):
         [row] = ask(org, question)
-        assert (row["action"], "break-glass" in row["says"]) == ("break-glass", True)
+        assert (row["action"], "break-glass" in row["message"]) == ("break-glass", True)
 
 
 @pytest.mark.parametrize("question", ["warnings", "disagreements"])
@@ -141,7 +143,7 @@ def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -
     assert "; 1 uncertain" in answer.text
     assert "The findings of alice are missing" in answer.text
     [row] = csv.DictReader(Path(f"pack/tables/{question}.csv").read_text().splitlines())
-    assert (row["unknown"], row["found"]) == ("alice", "")
+    assert (row["findings_missing_from"], row["findings"]) == ("alice", "")
 
 
 def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:

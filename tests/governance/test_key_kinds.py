@@ -136,5 +136,4 @@ def test_a_change_of_second_keys_is_shown(
     review = review_change(with_keys(mixed, label), mixed.memory, at=mixed.now)
     [shown] = [change for change in review.differences if change.kind.startswith(("second_key", "key_added"))]
     assert change_text(shown).startswith(says)
-    assert shown.adds_key
     assert ("hybrid_key_lost" in {warning.kind for warning in review.warnings}) == is_warned

@@ -206,11 +206,11 @@ def test_a_new_passkey_is_shown_with_the_page_that_registered_it() -> None:
 
     [change] = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=tuple(signers)))
 
-    assert (change.weakens, change.adds_key) == (True, True)
+    assert (change.weakens, change.kind) == (True, "passkey_added")
     assert change_text(change).startswith("Add a passkey for bob, registered at https://")
 
 
 def test_a_removed_key_does_not_count_as_a_new_one() -> None:
     signers = tuple(listed for listed in POLICY.signers if listed.name != "dan")
     changes = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=signers))
-    assert {change.adds_key for change in changes} == {False}
+    assert {change.weakens for change in changes} == {False}

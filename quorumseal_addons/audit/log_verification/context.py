@@ -64,12 +64,6 @@ class Period(JsonObject):
         has_begun = self.until is None or start < self.until
         return has_begun and (self.since is None or end is None or self.since < end)
 
-    @property
-    def text(self) -> str:
-        """The period as a phrase for messages, such as ``since the initial setup``."""
-        since = "the initial setup" if self.since is None else time_text(self.since)
-        return f"since {since}" if self.until is None else f"from {since} to {time_text(self.until)}"
-
 
 class PeriodOptions:
     """The options that ``add_period_options`` adds."""
@@ -190,6 +184,22 @@ class AuditContext:
         self._is_partial = is_partial
         self.has_missing_attachments = False
         self._unavailable: set[str] = set()
+
+    @cached_property
+    def missing_before(self) -> datetime | None:
+        """When this copy begins, if it lacks earlier logs and the period starts before then.
+
+        The first policy lists its predecessors, so a coordinator cannot pass off a later log as the first.
+        """
+        first, since = next(self.policies()), self.period.since
+        return first.entry.at if first.policy.history and (since is None or since < first.entry.at) else None
+
+    @property
+    def period_text(self) -> str:
+        """The part of the period that the copy covers, as a phrase such as ``since the initial setup``."""
+        start, until = self.missing_before or self.period.since, self.period.until
+        since = "the initial setup" if start is None else time_text(start)
+        return f"since {since}" if until is None else f"from {since} to {time_text(until)}"
 
     def attachments(self, digests: Collection[str]) -> dict[str, Attachment]:
         """Return the available attachments by digest, and mark them for inclusion in an audit pack."""

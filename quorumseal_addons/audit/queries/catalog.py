@@ -30,8 +30,10 @@ class AuditQuery(Frozen, kw_only=False):
     """The section heading in ``audit check``, which runs only the queries that have a heading."""
 
 
-_REQUEST: Final = "release action requester approvers key_kinds why"
-_RELEASE: Final = "release state action requester approvals key_kinds warnings waivers files why deliveries"
+_REQUEST: Final = "release action requester approvers key_kinds reason ticket"
+_RELEASE: Final = (
+    "release state action requester approvals key_kinds warnings waivers files reason ticket deliveries"
+)
 
 # fmt: off
 QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
@@ -41,12 +43,13 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
     ),
     "approvals": (
         AuditQuery("Who approved or rejected each request", "decision", "decisions",
-              "release action signer decision roles checks despite passkey key key_kind hybrid why renews"),
+              "release action signer decision roles checks accepted_warnings passkey key key_kind hybrid "
+              "reason ticket renews"),
         releases_report.list_decisions,
     ),
     "people": (
         AuditQuery("Who had which roles, and when", "role assignment", "role assignments",
-              "name machine roles root until last_signed"),
+              "name machine roles administrator until last_signed_at"),
         organization_report.list_people,
     ),
     "violations": (
@@ -56,36 +59,38 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
     ),
     "keys": (
         AuditQuery("Lost or stolen keys, and the releases that depended on them", "lost key", "lost keys",
-              "owner keys blockers blocked_at unblocked_at revoked_at good_until rested_on_it approved_again "
-              "still_void why",
+              "owner keys blocked_by blocked_at unblocked_at revoked_at valid_until affected_releases "
+              "reapproved still_invalid reason",
               "Lost or stolen keys"),
         keys_report.list_lost_keys,
     ),
     "logs": (
         AuditQuery("New logs that were started, and what they omitted", "new log", "new logs",
-              "origin signers dropped unseen", "New logs"),
+              "origin signers omitted unverified_commits", "New logs"),
         organization_report.list_new_logs,
     ),
     "break-glass": (
         AuditQuery("Break-glass releases, their ratifications, and their reports", "break-glass request",
-              "break-glass requests", f"{_REQUEST} ending ratified_at reported_at report",
+              "break-glass requests", f"{_REQUEST} end_reason ratified_at reported_at report",
               "Break-glass requests"),
         exceptions.list_break_glass,
     ),
     "policies": (
         AuditQuery("Changes to the policy", "policy", "policies",
-              "signers weaker other_changes digest", "Policy changes that need attention"),
+              "signers relaxed_controls routine_changes digest", "Relaxed controls"),
         organization_report.list_policies,
     ),
     "warnings": (
         AuditQuery("Warnings that approvers accepted, and their reasons", "request with accepted warnings",
-              "requests with accepted warnings", f"{_REQUEST} warned despite reasons found unknown",
+              "requests with accepted warnings",
+              f"{_REQUEST} accepted_by accepted_warnings approver_reasons findings findings_missing_from",
               "Approved with warnings"),
         warnings_report.list_warnings,
     ),
     "disagreements": (
         AuditQuery("Requests for which agents reported different findings", "disagreement", "disagreements",
-              f"{_REQUEST} differ found unknown", "Agents reported different findings"),
+              f"{_REQUEST} differing_findings findings findings_missing_from",
+              "Agents reported different findings"),
         warnings_report.list_disagreements,
     ),
     "waivers": (
@@ -93,8 +98,9 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
         exceptions.list_waivers,
     ),
     "retries": (
-        AuditQuery("Releases that were approved after a rejection", "overruled rejection",
-              "overruled rejections", f"{_REQUEST} rejected_by", "Approved after a rejection"),
+        AuditQuery("Releases that were approved after a rejection", "approval after a rejection",
+              "approvals after a rejection", f"{_REQUEST} rejected_by same_files",
+              "Approved after a rejection"),
         exceptions.list_retries,
     ),
     "revocations": (
@@ -113,18 +119,17 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
         exceptions.list_lifts,
     ),
     "extensions": (
-        AuditQuery("Deadlines that were extended", "extension", "extensions", "release signer deadline",
-              "Extensions"),
+        AuditQuery("Deadlines that were extended", "extension", "extensions", "release signer deadline"),
         exceptions.list_extensions,
     ),
     "missing": (
         AuditQuery("Findings and comments that are missing", "missing attachment", "missing attachments",
-              "about signer content digest", "Missing attachments"),
+              "subject signer type digest", "Missing attachments"),
         exceptions.list_missing,
     ),
 }
 SIGNED: Final = AuditQuery("Everything that a signer or a key has signed", "signature", "signatures",
-                      "signer what release needed key")
+                      "signer type release needed_for_quorum key")
 SAMPLE: Final = AuditQuery("A reproducible sample of approved releases", "sampled release",
                       "sampled releases", f"{_RELEASE} rank")
 """``SIGNED`` and ``SAMPLE`` are not in ``QUERIES`` because they take an argument."""

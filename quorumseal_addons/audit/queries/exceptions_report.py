@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Sha256
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
@@ -15,7 +16,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.rules.policy_settings import settings_of
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.rules.statement_notes import Extension, Report, Unreadable
+from quorumseal.rules.statement_notes import Extension, Report, Unreadable, find_ticket
 from quorumseal.terminal.csv_output import Cell
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import time_text
@@ -56,9 +57,9 @@ def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
                 mark=Severity.UNKNOWN if audit.is_omitted(reference.digest) else severity,
                 says=f"{reference.signer}'s {noun} on {about} are missing or unreadable",
                 cells={
-                    "about": about,
+                    "subject": about,
                     "signer": reference.signer,
-                    "content": str(reference.content),
+                    "type": str(reference.content),
                     "digest": reference.digest,
                 },
             )
@@ -95,7 +96,7 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
             audit,
             says,
             severity,
-            ending=str(ceremony.ending or "open"),
+            end_reason=str(ceremony.ending or "open"),
             ratified_at=ratified_at,
             reported_at=reported_at,
             report=written[0][1] if written else None,
@@ -174,22 +175,31 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each version that was approved after someone had rejected it.
 
     A rejection ends only one request, so the requester can submit another and ask different approvers.
+    That is an exception if any rejected file is approved. Replacing the files is the normal way to respond.
     """
     ceremonies = audit.ceremonies(AuditIndexKey.REJECTION)
     rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
     for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
-        objectors: set[str] = set()
+        objectors, rejected_files = set[str](), set[Sha256]()
         for ceremony in ceremonies_of(audit.store, product, version):
             if not ceremony.request.action.releases:
                 continue
+            files = {subject.digest for subject in ceremony.request.artifacts}
             objectors |= ceremony.objectors
+            rejected_files |= files if ceremony.objectors else set()
             if objectors and ceremony.is_committed:
                 if audit.period.has(_date_of(ceremony)):
                     who = tuple(sorted(objectors))
                     what = f"{request_text(ceremony.request)}, which {names_text(who)} had rejected"
-                    says = f"{_approvers_text(ceremony)} approved {what}"
-                    yield describe_ceremony(ceremony, audit, says, rejected_by=who)
-                objectors = set()
+                    is_same = bool(files & rejected_files)
+                    says = (
+                        f"{_approvers_text(ceremony)} approved {what}{'' if is_same else ' with other files'}"
+                    )
+                    severity = Severity.WARNING if is_same else Severity.FACT
+                    yield describe_ceremony(
+                        ceremony, audit, says, severity, rejected_by=who, same_files=is_same
+                    )
+                objectors, rejected_files = set(), set()
 
 
 def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
@@ -206,7 +216,7 @@ def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
                     "signer": statement.signer,
                     "deadline": statement.deadline,
                 }
-                yield AuditRow(at=declaration.at, mark=Severity.WARNING, says=says, cells=cells)
+                yield AuditRow(at=declaration.at, says=says, cells=cells)
 
 
 def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
@@ -233,7 +243,7 @@ def describe_ceremony(
         at=_date_of(ceremony),
         mark=severity,
         says=says,
-        wrote=texts(reason and f"{ceremony.request.signer}: {reason}"),
+        wrote=texts(reason and f"{ceremony.request.signer}: {reason}", find_ticket(ceremony.request)),
         cells={
             "release": ceremony.release,
             "action": str(ceremony.request.action),
@@ -244,7 +254,8 @@ def describe_ceremony(
                 for signed in ceremony.ceremony.decisions
                 if isinstance(signed.decision, Approval)
             ),
-            "why": reason,
+            "reason": reason,
+            "ticket": find_ticket(ceremony.request),
             **cells,
         },
     )

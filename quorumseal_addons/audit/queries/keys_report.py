@@ -140,15 +140,15 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
         cells={
             "owner": incident.owner,
             "keys": tuple(sorted(_fingerprint_of(key, audit) for key in keys)),
-            "blockers": tuple(sorted(incident.blockers)),
+            "blocked_by": tuple(sorted(incident.blockers)),
             "blocked_at": incident.blocked_at,
             "unblocked_at": incident.unblocked_at,
             "revoked_at": incident.revoked_at,
-            "good_until": last_good.entry.at if last_good else None,
-            "rested_on_it": tuple(dependent),
-            "approved_again": reapproved,
-            "still_void": invalid,
-            "why": reason,
+            "valid_until": last_good.entry.at if last_good else None,
+            "affected_releases": tuple(dependent),
+            "reapproved": reapproved,
+            "still_invalid": invalid,
+            "reason": reason,
         },
     )
 
@@ -209,9 +209,9 @@ def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
         for signer, key in signing if audit.period.has(logged.entry.at) else ():
             cells = {
                 "signer": signer.name,
-                "what": "policy",
+                "type": "policy",
                 "release": None,
-                "needed": None,
+                "needed_for_quorum": None,
                 "key": fingerprint(key),
             }
             rows.append(AuditRow(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
@@ -238,9 +238,9 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
             says=says,
             cells={
                 "signer": statement.signer,
-                "what": statement_noun(statement),
+                "type": statement_noun(statement),
                 "release": ceremony.release if ceremony else None,
-                "needed": is_needed,
+                "needed_for_quorum": is_needed,
                 "key": _fingerprint_of(key, audit),
             },
         )

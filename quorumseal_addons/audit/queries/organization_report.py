@@ -5,11 +5,10 @@ from collections.abc import Iterator
 from datetime import datetime
 from itertools import pairwise
 
-from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.witness_checks import PolicyEntryBody
-from quorumseal.policy_text.changes import change_text
+from quorumseal.policy_text.history import describe_policies, signers_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.policy_lookup import LoggedPolicy, all_logs, is_planned_log
@@ -73,53 +72,29 @@ def _describe(
             "name": assignment.name,
             "machine": assignment.is_machine,
             "roles": assignment.roles,
-            "root": assignment.is_administrator,
+            "administrator": assignment.is_administrator,
             "until": end,
-            "last_signed": last,
+            "last_signed_at": last,
         },
     )
-
-
-def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
-    """Return the names of the policy administrators who signed a policy."""
-    return tuple(sorted({listed.signer.name for listed in logged.root.signers_of(logged.signed.policy)}))
 
 
 def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each policy, with the changes from the previous policy.
-
-    A change that relaxes a rule is reported to the auditor as an exception. A new key is also reported, even
-    though it changes no rule, because the key could belong to someone other than the listed signer.
-    """
-    old = None
-    for new in audit.policies():
-        if audit.period.has(new.entry.at):
-            yield _compare(old, new, audit)
-        old = new
-
-
-def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -> AuditRow:
-    found = compare_policies(old.root, old.policy, new.root, new.policy, audit.owners) if old else ()
-    if old and is_planned_log(old.policy, new.policy):
-        found = tuple(replace(change, weakens=False) if change.kind == "log" else change for change in found)
-    weaker = tuple(change_text(change) for change in found if change.weakens)
-    others = tuple(change_text(change) for change in found if not change.weakens)
-    what = "changed the policy" if old else f"created the organization {new.root.organisation}"
-    if weaker:
-        only_keys = all(change.adds_key for change in found if change.weakens)
-        what = "added keys to the policy" if only_keys else "changed the policy"
-    return AuditRow(
-        at=new.entry.at,
-        mark=Severity.WARNING if weaker else Severity.FACT,
-        says=f"{names_text(signers_of(new))} {what}",
-        details=(*weaker, *(f"Also: {other}" for other in others)) if weaker else others,
-        cells={
-            "signers": signers_of(new),
-            "weaker": weaker,
-            "other_changes": others,
-            "digest": new.policy.digest,
-        },
-    )
+    """Yield a row for each policy, with its changes. A policy that relaxes a control is an exception."""
+    for policy in describe_policies(audit.policies(), audit.owners):
+        if audit.period.has(policy.at):
+            yield AuditRow(
+                at=policy.at,
+                mark=Severity.WARNING if policy.relaxed else Severity.FACT,
+                says=policy.message,
+                details=policy.details,
+                cells={
+                    "signers": policy.signers,
+                    "relaxed_controls": policy.relaxed,
+                    "routine_changes": policy.routine,
+                    "digest": policy.digest,
+                },
+            )
 
 
 def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
@@ -162,7 +137,7 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
             cells={
                 "origin": new.policy.log.origin,
                 "signers": signers_of(new),
-                "dropped": tuple(dropped),
-                "unseen": unseen,
+                "omitted": tuple(dropped),
+                "unverified_commits": unseen,
             },
         )

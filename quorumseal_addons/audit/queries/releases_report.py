@@ -18,6 +18,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
 from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.rules.release_validity import validity_of
+from quorumseal.rules.statement_notes import find_ticket
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
@@ -85,6 +86,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
         mark=severity,
         says=f"{name} {status}",
         details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds, *deliveries),
+        wrote=texts(None, main.ticket),
         cells={
             "release": name,
             "state": str(record.verdict.state),
@@ -95,7 +97,8 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "warnings": record.verdict.critical_count + record.verdict.warning_count,
             "waivers": main.waivers,
             "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
-            "why": main.reason,
+            "reason": main.reason,
+            "ticket": main.ticket,
             "deliveries": tuple(f"{delivery.target}: {delivery.state}" for delivery in record.deliveries),
         },
     )
@@ -153,12 +156,13 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
                     "decision": verb,
                     "roles": roles,
                     "checks": tuple(sorted(statement.checks)) if isinstance(statement, Approval) else (),
-                    "despite": accepted,
+                    "accepted_warnings": accepted,
                     "passkey": signed.key.is_passkey,
                     "key": fingerprint(signed.key),
                     "key_kind": key_kind.type,
                     "hybrid": key_kind.is_hybrid,
-                    "why": reason,
+                    "reason": reason,
+                    "ticket": find_ticket(ceremony.request),
                     "renews": renews,
                 },
             )

@@ -30,12 +30,12 @@ class AuditRow(Frozen, kw_only=True):
         return self.mark in (Severity.CRITICAL, Severity.WARNING)
 
     def to_json(self) -> Plain:
-        return plain({"at": self.at, "mark": self.mark, "says": self.says, **self.cells})
+        return plain({"at": self.at, "severity": self.mark, "message": self.says, **self.cells})
 
 
-def texts(text: str | None) -> tuple[str, ...]:
-    """Return a tuple that contains the text, or an empty tuple if there is no text."""
-    return (text,) if text else ()
+def texts(text: str | None, ticket: str | None = None) -> tuple[str, ...]:
+    """Return a signer's text and ticket reference for quoting, omitting whichever is absent."""
+    return tuple(filter(None, [text, ticket and f"Ticket: {ticket}"]))
 
 
 def key_kinds_text(approvers: Iterable[tuple[str, KeyKind]]) -> tuple[str, ...]:
@@ -45,6 +45,6 @@ def key_kinds_text(approvers: Iterable[tuple[str, KeyKind]]) -> tuple[str, ...]:
 
 def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]:
     """Yield a CSV header line and then one line for each row, in RFC 4180 format."""
-    yield csv_line(["at", *columns, "says"])
+    yield csv_line(["at", *columns, "message"])
     for row in rows:
         yield csv_line([row.at, *(row.cells[column] for column in columns), row.says])

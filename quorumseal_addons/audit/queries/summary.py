@@ -29,6 +29,8 @@ class AuditSummary(Frozen):
     releases: int
     exceptions: Mapping[str, tuple[AuditRow, ...]]
     """The exceptions and rule violations, grouped by query, with the most severe rows first."""
+    changes: tuple[AuditRow, ...]
+    """The routine changes to the policy, which are not exceptions."""
 
     @property
     def count(self) -> int:
@@ -44,11 +46,13 @@ class AuditSummary(Frozen):
 
 def summarize(audit: AuditContext, results: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
     """Summarize an audit. Pass the ``results`` of ``run_exception_queries`` to avoid running it again."""
+    results = results or run_exception_queries(audit)
     found = {
         name: tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.mark.rank))
-        for name, rows in (results or run_exception_queries(audit)).items()
+        for name, rows in results.items()
     }
-    return AuditSummary(releases=sum(1 for _ in releases_in(audit)), exceptions=found)
+    changes = tuple(row for row in results["policies"] if not row.is_exception)
+    return AuditSummary(releases=sum(1 for _ in releases_in(audit)), exceptions=found, changes=changes)
 
 
 def run_exception_queries(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
@@ -62,6 +66,8 @@ def find_gaps(audit: AuditContext) -> list[str]:
     since, until, gaps = audit.period.since, audit.period.until, [*audit.gaps]
     if any(instant is not None and audit.at < instant for instant in (since, until)):
         gaps.append(f"The log ends on {time_text(audit.at)}, before the end of the audit period")
+    if audit.missing_before is not None:
+        gaps.append(f"This copy lacks the earlier logs, and begins on {time_text(audit.missing_before)}")
     if audit.has_missing_attachments:
         gaps.append("This copy lacks some findings or comments, so warnings may be missed. Use an audit pack")
     if is_demo(audit.state.policy):
@@ -88,14 +94,14 @@ def coverage_json(audit: AuditContext) -> dict[str, Plain]:
     """Return the JSON fields that identify the audited log and describe how much of it the audit covers."""
     state = audit.state
     return {
-        "organisation": state.root.organisation,
+        "organization": state.root.organisation,
         "root": state.root.digest,
         "entries": state.size,
         "since": plain(audit.period.since),
         "until": plain(audit.period.until),
-        "known_until": plain(audit.at),
+        "log_ends_at": plain(audit.at),
         "witnessed_until": plain(audit.witnessed_until),
-        "doubts": plain(find_gaps(audit)),
+        "gaps": plain(find_gaps(audit)),
     }
 
 
@@ -105,6 +111,7 @@ def summary_json(summary: AuditSummary, audit: AuditContext) -> dict[str, Plain]
         **coverage_json(audit),
         "releases": summary.releases,
         "counts": {name: len(rows) for name, rows in summary.exceptions.items()},
-        "to_explain": {name: [row.to_json() for row in rows] for name, rows in summary.exceptions.items()},
-        "cannot_know": plain(LIMITS),
+        "exceptions": {name: [row.to_json() for row in rows] for name, rows in summary.exceptions.items()},
+        "changes": [row.to_json() for row in summary.changes],
+        "limits": plain(LIMITS),
     }

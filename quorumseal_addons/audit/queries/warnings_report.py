@@ -8,7 +8,12 @@ from typing import Final
 from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS, AttachmentSet
+from quorumseal.record.attachment_reader import (
+    MISSING_FINDINGS,
+    REVIEWER_SPECIFIC_WARNINGS,
+    WARNINGS_ABOUT_EXCEPTIONS,
+    AttachmentSet,
+)
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.request_summary import SharedFinding, merge_findings
 from quorumseal.record.severity import Severity
@@ -37,6 +42,13 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         who = {name for shared in seen for name in shared.signed_by}
         silent = sorted(who - {name for name, _ in reasons})
         quoted_reasons = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
+        codes, severity = (
+            {shared.finding.code for shared in seen},
+            Severity.UNKNOWN if unknown else Severity.FACT,
+        )
+        # A waiver, a lift, and an overruled rejection are each reported once, by their own query.
+        if codes - WARNINGS_ABOUT_EXCEPTIONS - {"rejected"}:
+            severity = seen[0].finding.mark
         found = tuple(_quote(shared, "shown to") for shared in seen)
         row = describe_ceremony(
             ceremony,
@@ -44,12 +56,12 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
             _describe_accepted(ceremony, seen)
             if seen
             else f"{request_text(ceremony.request)} may have had warnings",
-            seen[0].finding.mark if seen else Severity.UNKNOWN,
-            warned=tuple(sorted(who)),
-            despite=tuple(sorted({shared.finding.code for shared in seen})),
-            reasons=quoted_reasons,
-            found=found,
-            unknown=unknown,
+            severity,
+            accepted_by=tuple(sorted(who)),
+            accepted_warnings=tuple(sorted(codes)),
+            approver_reasons=quoted_reasons,
+            findings=found,
+            findings_missing_from=unknown,
         )
         unexplained = [f"No reason was recorded for {names_text(silent)}"] if silent else []
         details = (*unexplained, *_describe_unknown(unknown))
@@ -80,9 +92,9 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
             audit,
             f"{who} {verb} different findings for {request_text(ceremony.request)}",
             Severity.WARNING if is_unexpected else Severity.UNKNOWN if unknown else Severity.FACT,
-            differ=tuple(sorted({shared.finding.code for shared in differing})),
-            found=found,
-            unknown=unknown,
+            differing_findings=tuple(sorted({shared.finding.code for shared in differing})),
+            findings=found,
+            findings_missing_from=unknown,
         )
         yield replace(row, details=_describe_unknown(unknown), wrote=found)
 

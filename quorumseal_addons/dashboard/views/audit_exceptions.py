@@ -11,10 +11,13 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
+from quorumseal.record.attachment_reader import WARNINGS_ABOUT_EXCEPTIONS
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.delivery import DeliveryState
+from quorumseal.rules.key_blocks import all_blocks
+from quorumseal.rules.log_store import LogHistory
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import exceptions_of
@@ -58,10 +61,27 @@ def note_exceptions(
     return notes
 
 
+def note_blocks(history: LogHistory, has: Callable[[datetime], bool]) -> list[AuditNote]:
+    """Return one note for each incident, however many people voted to block the keys."""
+    incidents: dict[tuple[str, str], dict[str, datetime]] = {}
+    for logged, block in all_blocks(history):
+        if has(logged.entry.at):
+            incidents.setdefault((block.owner, block.policy), {})[block.signer] = logged.entry.at
+    return [
+        AuditNote(
+            at=min(votes.values()),
+            mark=Severity.WARNING,
+            says=f"{names_text(sorted(votes))} requested a block on {owner}'s keys",
+        )
+        for (owner, _), votes in incidents.items()
+    ]
+
+
 def _exceptions(
     record: ReleaseRecord, request: RequestRecord
 ) -> Iterator[tuple[str, Severity, str, tuple[str, ...]]]:
-    approvers, reason = names_text(signers_of(request)), (request.reason,) if request.reason else ()
+    approvers, ticket = names_text(signers_of(request)), request.ticket and f"Ticket: {request.ticket}"
+    reason = tuple(filter(None, [request.reason, ticket]))
     earlier = record.requests[: record.requests.index(request)]
     if request.action is Action.BREAK_GLASS:
         report_steps = (step for step in record.next_steps if step.action is PendingAction.REPORT)
@@ -75,7 +95,8 @@ def _exceptions(
     if request.action is Action.REVOKE:
         for delivery in record.deliveries_in(DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN):
             yield "Holds and revocations", Severity.CRITICAL, delivery_line(delivery), ()
-    if warned := [approval for approval in request.approvals if approval.accepted_warnings]:
+    warned = [approval for approval in request.approvals if approval.accepted_warnings]
+    if {code for approval in warned for code in approval.accepted_warnings} - WARNINGS_ABOUT_EXCEPTIONS:
         found = [shared.finding for shared in request.findings if shared.finding.is_warning]
         by_count: dict[int, list[str]] = {}
         for approval in sorted(warned, key=lambda approval: approval.signer):
@@ -85,11 +106,19 @@ def _exceptions(
         )
         says = f"{who} approved the {request.noun} and accepted {warnings}"
         says += "".join(f"; {who} accepted {warnings}" for who, warnings in others)
-        yield "Approved with warnings", found[0].mark, says, tuple(finding.says for finding in found)
+        reasons = (f"{approval.signer}: {approval.comment}" for approval in warned if approval.comment)
+        yield (
+            "Approved with warnings",
+            found[0].mark,
+            says,
+            (found[0].says, *reasons, *(finding.says for finding in found[1:])),
+        )
     for says in exceptions_of(request):
         yield "Waivers and lifts", Severity.WARNING, says, reason
+    digests = {file.digest for file in request.files}
+    same_files = (other for other in earlier if any(file.digest in digests for file in other.files))
     rejected = (
-        other for other in earlier if other.end_reason is EndReason.REJECTED and other.action.releases
+        other for other in same_files if other.end_reason is EndReason.REJECTED and other.action.releases
     )
     if request.action.releases and (names := sorted({name for other in rejected for name in other.ended_by})):
         says = f"{names_text(names)} rejected an earlier request for this version"

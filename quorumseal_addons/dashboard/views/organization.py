@@ -8,14 +8,13 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.policy_config import witness_owner
-from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of, key_text, rule_text
+from quorumseal.policy_text.history import describe_policies
 from quorumseal.policy_text.summary import Line, describe_settings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies, is_planned_log
+from quorumseal.rules.policy_lookup import all_policies, is_planned_log
 from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote
 
@@ -69,24 +68,18 @@ class OrganizationView:
 
 
 def note_policies(history: LogHistory) -> Iterator[AuditNote]:
-    """Yield a note for each policy, oldest first. Sensitive changes and recovery logs are warnings."""
+    """Yield a note for each policy, oldest first. Relaxed controls and recovery logs are warnings."""
     policies = all_policies(history)
-    owners = owners_in(policies)
-    first = policies[0]
-    created = f"{_signers(first)} created the organization {first.root.organisation}"
-    yield AuditNote(at=first.entry.at, mark=Severity.FACT, says=created)
-    for old, new in pairwise(policies):
-        found = compare_policies(old.root, old.policy, new.root, new.policy, owners)
-        is_new_log = old.policy.log.origin != new.policy.log.origin
-        if is_planned_log(old.policy, new.policy):
-            found = tuple(change for change in found if change.kind != "log")
+    recoveries = {
+        new.policy.digest
+        for old, new in pairwise(policies)
+        if old.policy.log.origin != new.policy.log.origin and not is_planned_log(old.policy, new.policy)
+    }
+    for policy in describe_policies(policies, owners_in(policies)):
+        is_recovery = policy.digest in recoveries
         yield AuditNote(
-            at=new.entry.at,
-            mark=Severity.WARNING if any(change.weakens for change in found) else Severity.FACT,
-            says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
-            details=tuple("Needs attention: " * change.weakens + change_text(change) for change in found),
+            at=policy.at,
+            mark=Severity.WARNING if policy.relaxed or is_recovery else Severity.FACT,
+            says=policy.message + ", and started a recovery log" * is_recovery,
+            details=policy.details,
         )
-
-
-def _signers(logged: LoggedPolicy) -> str:
-    return all_of({listed.signer.name for listed in logged.root.signers_of(logged.signed.policy)})

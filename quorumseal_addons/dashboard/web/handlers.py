@@ -14,12 +14,11 @@ from quorumseal.frozen import format_timestamp
 from quorumseal.policy_text.formatting import format_log_verification_code, unconfirmed_texts
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 from quorumseal_addons.dashboard.rendering import PageLayout, render
 from quorumseal_addons.dashboard.settings import DashboardSettings
-from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote, note_exceptions
+from quorumseal_addons.dashboard.views.audit_exceptions import note_blocks, note_exceptions
 from quorumseal_addons.dashboard.views.organization import OrganizationView, note_policies
 from quorumseal_addons.dashboard.views.release import ReleaseView
 from quorumseal_addons.dashboard.views.release_list import ReleaseRow, add_up, row_of, waiting_rows
@@ -111,16 +110,11 @@ class PageHandlers:
         month, history = self._month(), self._snapshot.history
         records, is_complete = self._snapshot.month(month)
         notes = note_exceptions(records, month.has)
-        notes["Policy changes that need attention"] = [
-            note for note in note_policies(history) if month.has(note.at) and note.mark is Severity.WARNING
+        policies = [note for note in note_policies(history) if month.has(note.at)]
+        notes["Relaxed controls and recovery logs"] = [
+            note for note in policies if note.mark is Severity.WARNING
         ]
-        notes["Lost or stolen keys"] = [
-            AuditNote(
-                at=at, mark=Severity.WARNING, says=f"{block.signer} requested a block on {block.owner}'s keys"
-            )
-            for logged, block in all_blocks(history)
-            if month.has(at := logged.entry.at)
-        ]
+        notes["Lost or stolen keys"] = note_blocks(history, month.has)
         marks = [note.mark for group in notes.values() for note in group]
         worst = min(marks, key=lambda severity: severity.rank, default=Severity.FACT)
         says = f"The coordinator reports {count_text(len(marks), 'exception') if marks else 'no exceptions'}"
@@ -129,6 +123,7 @@ class PageHandlers:
             "audit",
             verdict=(worst, says) if is_complete else too_many,
             notes=notes,
+            changes=[note for note in policies if note.mark is Severity.FACT],
             gaps=[] if is_complete else [f"Only the newest {MAX_RELEASES} releases were checked"],
             code=format_log_verification_code(self._snapshot.state),
             **self._months_around(month),

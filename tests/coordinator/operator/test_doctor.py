@@ -22,9 +22,9 @@ def complaints(*, exit_code: int) -> list[str]:
     found = run_operator_command("doctor --json", exit_code=exit_code).json
     assert found["healthy"] == (exit_code == 0)
     return [
-        result["says"]
+        result["message"]
         for result in found["coordinator"]
-        if result["mark"] != "fact" and "MiB" not in result["says"]
+        if result["severity"] != "fact" and "MiB" not in result["message"]
     ]
 
 

@@ -105,7 +105,7 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         team.run("bob", "audit export pack")
         pack = team.computer("bob") / "pack"
         (row,) = csv.DictReader((pack / "tables/warnings.csv").read_text().splitlines())
-        assert (row["warned"], row["despite"]) == ("alice; pia", "; ".join(CODES))
+        assert (row["accepted_by"], row["accepted_warnings"]) == ("alice; pia", "; ".join(CODES))
         (packed,) = pack.glob("pages/release-*.html")
         for address in (f"http://{pages}/releases/widget/1.0", packed.as_uri()):
             phone.tab.goto(address)

@@ -120,11 +120,15 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     team.publish("widget@1.1")
     assert [team.verify(version).exit for version in ("1.0", "1.1", "1.2")] == [0, 0, 4]
 
-    found = team.run("bob", "audit check --json", exit_code=3).json["to_explain"]
+    found = team.run("bob", "audit check --json", exit_code=3).json["exceptions"]
     [lost] = found["keys"]
-    assert (lost["owner"], lost["blockers"], lost["why"]) == ("carol", ["alice", "bob"], "Left on a train")
-    assert (lost["rested_on_it"], lost["approved_again"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
-    assert (lost["still_void"], found["violations"]) == ([], [])
+    assert (lost["owner"], lost["blocked_by"], lost["reason"]) == (
+        "carol",
+        ["alice", "bob"],
+        "Left on a train",
+    )
+    assert (lost["affected_releases"], lost["reapproved"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
+    assert (lost["still_invalid"], found["violations"]) == ([], [])
     rows = team.run("bob", "audit query signed carol --json").json["rows"]
     assert [(row["release"], row["key"] in lost["keys"]) for row in rows if row["release"]] == [
         ("widget@1.0", True),

@@ -87,7 +87,7 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     assert "! Unblock a key of carol: " in signed.text
     team.release("1.1", approvers="carol")
     assert (team.state("1.0"), team.state("1.1")) == ("approved", "approved")
-    lost = team.run("bob", "audit check --json", exit_code=None).json["to_explain"]["keys"]
+    lost = team.run("bob", "audit check --json", exit_code=None).json["exceptions"]["keys"]
     assert {row["owner"] for row in lost if row["unblocked_at"]} == {"alice", "bob", "carol"}
 
 

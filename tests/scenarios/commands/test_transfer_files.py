@@ -32,7 +32,7 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
     team.release("1.1")  # alice's agent does not see the approvals or their findings.
     transfer = team.carry_log("alice", "consumer")
     team.stop()
-    assert team.run("consumer", f"audit check {transfer} --trust trust.json --json").json["doubts"] == []
+    assert team.run("consumer", f"audit check {transfer} --trust trust.json --json").json["gaps"] == []
 
 
 def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replaced(team: ProcessOrg) -> None:
@@ -55,7 +55,7 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     team.copy_to("auditor", team.computer("consumer") / "trust.json")
     for machine, copies in (("alice", ""), ("auditor", proof), ("consumer", f"{other} --against {honest}")):
         trust = "--trust trust.json" if copies else ""
-        found = team.run(machine, f"audit check {copies} {trust} --json", exit_code=3).json["to_explain"]
+        found = team.run(machine, f"audit check {copies} {trust} --json", exit_code=3).json["exceptions"]
         assert {violation["code"] for violation in found["violations"]} == {"fork"}
     team.stop("twin")
 

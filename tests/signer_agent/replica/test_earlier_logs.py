@@ -2,6 +2,7 @@
 """Tests an agent that joins late, reads only the recent logs, and downloads the earlier ones on demand."""
 
 import json
+import re
 
 import pytest
 
@@ -167,3 +168,19 @@ def test_the_download_limit_applies_to_each_earlier_log(old: CliOrg, monkeypatch
     assert "download limit" in str(dan.read_all_logs())
     monkeypatch.setattr(download_buffer, "MAX_BUFFERED_ENTRIES", largest + 1)
     assert carol.read_all_logs() is None
+
+
+def test_an_audit_without_the_earlier_logs_is_incomplete_and_says_where_it_begins(old: CliOrg) -> None:
+    old.link.oldest_log = 1
+    period = old.run("carol", "audit query releases", exit_code=7)
+    assert "initial setup" not in period.out
+    assert re.match(r"· 2 releases since \d+ \w+ \d{4}", period.out)
+    assert "does not have the organization's first log [log.missing]" in " ".join(period.out.split())
+
+    old.run("carol", "audit export pack")
+    gaps = old.run("carol", "audit check pack --json", exit_code=None).json["gaps"]
+    assert any(gap.startswith("This copy lacks the earlier logs") for gap in gaps)
+
+
+def test_an_audit_with_the_earlier_logs_has_no_gap(old: CliOrg) -> None:
+    assert "4 releases since the initial setup" in old.run("carol", "audit query releases").out
