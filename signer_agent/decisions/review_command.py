@@ -102,6 +102,9 @@ def run(options: Options) -> int:
         if review.has_diff and not wants_diff:
             screen.command("To view the diff:", context.repeat_command("--diff"))
         label, arguments = _next_step(review, sources, is_named=options.request is not None)
+        if review.warnings and arguments.startswith("approve "):
+            which = release.argument + (f" {request_option(ceremony.request)}" if options.request else "")
+            screen.command("To reject the request:", context.command(f"reject {which} --reason TEXT"))
         screen.command(label, context.command(arguments))
     return ExitCode.DONE
 

@@ -66,3 +66,10 @@ def test_an_approver_who_accepts_a_warning_must_say_why_at_a_terminal(people: Cl
     shown = people.run("bob", "show widget@1.0").text
     assert "alice approved (accepted 1 warning) │ It is a backport." in shown
     assert "carol approved (accepted 1 warning) │ Bob confirmed it." in shown
+
+
+def test_a_review_suggests_a_rejection_only_if_there_are_warnings(people: CliOrg) -> None:
+    people.run("rita", REQUEST)
+    assert "quorumseal reject" not in people.run("alice", "review widget@1.0").text
+    people.org.release("2.0")
+    assert "quorumseal reject widget@1.0 --reason TEXT" in people.run("alice", "review widget@1.0").text
