@@ -62,8 +62,9 @@ NOTICE_TEMPLATES: Final = {
     "product_starts_without": "Unlike other products, {product} has no {missing:or}. To add what it needs, "
     'run "quorumseal policy edit".',
     "revoked_entirely": "Every signature by the revoked keys of {owners:and} becomes invalid.",
-    "revoked_after": "Signatures by the revoked keys of {owners:and} remain valid up to the "
-    "{request.action:action} of {request.product} {request.version} on {at:time}. Later ones become invalid.",
+    "revoked_after": "Whatever the revoked keys of {owners:and} signed stays valid only if it was fully "
+    "approved by {at:time}, when the {request.action:action} of {request.product} {request.version} was "
+    "approved. Their later signatures, including those on ratifications, become invalid.",
     "new_log": "The current log ends. The new log inherits all releases and revocations that this computer "
     "knows of ({inherited:,} in total).",
     "new_log_retires": "The current log ends. The new log retires old releases and ended holds ({retired:,} "

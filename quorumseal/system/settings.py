@@ -13,7 +13,6 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.toml_settings import parse_toml
 
 _MAX_SETTINGS_BYTES: Final = 1 << 20
@@ -52,7 +51,7 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     """Raise an error if a settings file has an unknown table, because a typo would leave an add-on off."""
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
-            reason = describe_settings_error(str(file), f"[{name}] is not a known table")
+            reason = _describe(file, f"[{name}] is not a known table")
             rename = f"Rename the table to one of these, then restart: {', '.join(known)}."
             fix = rename if known else "Remove the table."
             raise UserFacingError("usage.settings", reason, fix)
@@ -60,5 +59,10 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
 
 def _settings_error(file: Path, error: FormatError) -> UserFacingError:
     next_step = "Correct the file. If it was written for a newer version of Quorumseal, install that version."
-    reason = describe_settings_error(str(file), str(error.facts["detail"]))
-    return UserFacingError("usage.settings", reason, next_step)
+    return UserFacingError("usage.settings", _describe(file, str(error.facts["detail"])), next_step)
+
+
+def _describe(file: Path, problem: str) -> str:
+    from quorumseal.terminal.error_screen import describe_settings_error  # Only a failing command needs it.
+
+    return describe_settings_error(str(file), problem)

@@ -205,7 +205,7 @@ def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
         yield ", ".join(unwarned)
     for approval in role.approvals:
         if approval.accepted_warnings:
-            yield f"{approver(approval)} (accepted {count_text(len(approval.accepted_warnings), 'warning')})"
+            yield approver(approval) + _accepted_text(approval.accepted_warnings)
     if role.missing and role.pending_approvers:
         yield f"waiting {awaited_text(role.pending_approvers, role.missing, viewer)}"
     elif role.missing and role.approvals:
@@ -317,10 +317,16 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
             screen.quote(f"Ticket: {event.ticket}", indent=" " * (len(label) + 4))
 
 
+def _accepted_text(codes: tuple[str, ...]) -> str:
+    """Say how many warnings an approver accepted, without accusing one whose findings cannot be read."""
+    if codes == (MISSING_FINDINGS.code,):
+        return " (findings unavailable)"
+    return f" (accepted {count_text(len(codes), 'warning')})" if codes else ""
+
+
 def event_text(event: TimelineEvent) -> str:
     """Describe an event in one line, such as ``alice approved (accepted 1 warning)``."""
-    codes = event.accepted_warnings
-    accepted = f" (accepted {count_text(len(codes), 'warning')})" if codes else ""
+    accepted = _accepted_text(event.accepted_warnings)
     until = "" if event.new_deadline is None else f" to {time_text(event.new_deadline)}"
     return f"{event.signer} {event.description}{accepted}{until}" if event.signer else event.description
 

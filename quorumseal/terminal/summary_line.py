@@ -10,6 +10,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action, Policy
+from quorumseal.record.attachment_reader import MISSING_FINDINGS
 from quorumseal.record.release_record import (
     NextStep,
     PendingAction,
@@ -83,6 +84,8 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             return Severity.WAITING, f"is approved. Its bundle will be ready {_ONCE_WITNESSED}"
         case ReleaseState.APPROVED if verdict.break_glass:
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}"
+        case ReleaseState.APPROVED if warnings == 1 and main.findings[0].finding == MISSING_FINDINGS:
+            return Severity.WARNING, "is approved, but some signed findings are unavailable on this computer"
         case ReleaseState.APPROVED if warnings:
             return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
         case ReleaseState.APPROVED if main.waivers or main.lifted_entries:

@@ -208,7 +208,8 @@ class ChannelDispatcher:
         ):
             reason = f"{names_text(unreachable)} would not be notified of a break-glass release"
             next_step = (
-                "Add these people under [notifications] in coordinator.toml, and restart the coordinator."
+                "In coordinator.toml, add to.NAME for each of them to a channel under [notifications], and "
+                "restart the coordinator."
             )
             raise UserFacingError("notification.unreached", reason, next_step)
 

@@ -206,7 +206,8 @@ def _verify_command(
     arguments = [os.path.join(os.curdir, path) if path.startswith("-") else path for path in paths]
     if not names:
         arguments = ["--image", images_in(ceremony.request.artifacts)[0].pinned]
-    arguments += ["--trust", str(agent.home.trust_file), "--version", ceremony.request.version]
+    arguments += ["--trust", str(agent.home.trust_file)]
+    arguments += ["--product", ceremony.request.product, "--version", ceremony.request.version]
     is_same_directory = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
     if not is_same_directory or agent.trust.status_url:
         arguments += ["--bundle", bundle, "--status", status]

@@ -124,6 +124,17 @@ def test_an_approval_without_its_findings_is_an_alarm(people: CliOrg) -> None:
     assert found(people) == "alarm:findings-missing"
 
 
+def test_findings_that_are_unavailable_are_not_reported_as_accepted_warnings(people: CliOrg) -> None:
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
+    for name in ("alice", "bob", "carol"):
+        people.run(name, "approve widget@1.0 --yes")
+    people.link.attachments.clear()
+    shown = people.run("dan", "show widget@1.0").text
+    assert "is approved, but some signed findings are unavailable on this computer" in shown
+    assert "alice approved (findings unavailable)" in shown
+    assert "accepted" not in shown
+
+
 def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missing(people: CliOrg) -> None:
     passed, failed = attach(b"passed"), attach(b"failed")
     evidence = tuple(
