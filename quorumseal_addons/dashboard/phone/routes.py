@@ -86,6 +86,8 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str, body: by
     """Return a request's signed documents and its status. The approval page can verify only the documents.
 
     Links remain in mailboxes, so after a request ends, its link reveals only the reasons for rejections.
+    A link stops working when its passkey leaves the policy, which locks out former members and thieves. A
+    block alone would not do that, because it ends when the key is revoked.
 
     Args:
         host: The coordinator.
@@ -99,7 +101,8 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str, body: by
     with host.log() as (state, history):
         ceremony = _find_ceremony(request, state, history)
         signers = ceremony.ceremony.policy.signers
-        keys = (key for signer in signers if signer.name == name for key in signer.keys)
+        held = (key for signer in signers if signer.name == name for key in signer.keys)
+        keys = (key for key in held if key in state.policy.keys)
         require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
         ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
         records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())

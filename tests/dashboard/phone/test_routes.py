@@ -22,7 +22,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal_addons.dashboard.phone.routes import MAX_BODY_BYTES, take_decision, take_enrollment
 from tests.dashboard.phone.harness import PhoneHarness
 from tests.harness.authenticators import PAGE
-from tests.harness.documents import approval
+from tests.harness.documents import approval, revoked_keys, signer
 from tests.harness.grpc_org import enrollment_of, error_of, now
 
 
@@ -68,6 +68,26 @@ def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneHarness, new_ac
     for digest, token in itertools.product((asked.digest, f"sha256:{'0' * 64}", "sha256:%00"), tokens):
         assert read(acme, digest, "pia", token) == {"code": "phone.not_asked"}
     assert call(acme, f"requests/{asked.digest[7:]}/pia", b"{}") == {"code": "format.malformed"}
+
+
+@pytest.mark.parametrize("fate", ["left", "revoked", "replaced"])
+def test_old_links_stop_working_when_their_passkey_leaves_the_policy(
+    fate: str, new_acme: PhoneHarness
+) -> None:
+    acme = new_acme
+    acme.refuse(asked := acme.calm(), "quinn/phone", "Anyone can log in as root.", "product")
+    pias, quinns = (link_token(acme.host, asked.digest, name) for name in ("pia", "quinn"))
+    assert len(read(acme, asked.digest, "pia", pias)["attachments"]) == 1
+    if fate != "left":
+        acme.block("pia", "alice bob")
+        assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
+    signers = [member for member in acme.state.policy.signers if member.name != "pia"]
+    signers += [signer("pia/2/phone", "product")] if fate == "replaced" else []
+    revoked = () if fate == "left" else revoked_keys("pia/phone")
+    proposal = acme.propose(signers=tuple(signers), revoked_keys=revoked)
+    acme.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+    assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
+    assert len(read(acme, asked.digest, "quinn", quinns)["attachments"]) == 1
 
 
 def test_a_twin_is_another_request_with_the_same_effect_that_the_reader_has_not_rejected(
