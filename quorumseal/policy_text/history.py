@@ -37,10 +37,16 @@ class AdoptedPolicy(Frozen):
     at: datetime
     digest: str
     signers: tuple[str, ...]
-    message: str
+    event: str
+    """What the signers did, as a phrase, if they relaxed no control."""
     relaxed: tuple[str, ...]
     """The changes that relax a control, such as a lower threshold. They make the policy an exception."""
     routine: tuple[str, ...]
+
+    @property
+    def message(self) -> str:
+        """A sentence that says who signed the policy, and whether it relaxes a control."""
+        return f"{all_of(self.signers)} {'relaxed a control in the policy' if self.relaxed else self.event}"
 
     @property
     def details(self) -> tuple[str, ...]:
@@ -71,7 +77,7 @@ def describe_policies(policies: Iterable[LoggedPolicy], owners: Owners) -> Itera
             at=new.entry.at,
             digest=new.policy.digest,
             signers=signers_of(new),
-            message=f"{all_of(signers_of(new))} {'relaxed a control in the policy' if relaxed else what}",
+            event=what,
             relaxed=tuple(relaxed),
             routine=tuple(routine),
         )

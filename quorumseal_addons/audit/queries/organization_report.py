@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from datetime import datetime
 from itertools import pairwise
 
-from quorumseal.frozen import Frozen
-from quorumseal.kernel.entries import read_body
-from quorumseal.kernel.witness_checks import PolicyEntryBody
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.policy_text.history import describe_policies, signers_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
+from quorumseal.rules.outcome_list import InheritedOutcomes, list_outcomes
 from quorumseal.rules.policy_lookup import LoggedPolicy, all_logs, is_planned_log
 from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import count_text, names_text
@@ -81,7 +81,11 @@ def _describe(
 
 def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each policy, with its changes. A policy that relaxes a control is an exception."""
-    for policy in describe_policies(audit.policies(), audit.owners):
+    revived = {
+        new.policy.digest: [*_revived_keys(old, new, audit)] for old, new in pairwise(audit.policies())
+    }
+    for described in describe_policies(audit.policies(), audit.owners):
+        policy = replace(described, relaxed=(*described.relaxed, *revived.get(described.digest, ())))
         if audit.period.has(policy.at):
             yield AuditRow(
                 at=policy.at,
@@ -97,41 +101,64 @@ def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
             )
 
 
+def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditContext) -> Iterator[str]:
+    """Describe each revoked key whose signatures count for more commits than under the previous policy.
+
+    Honest agents never sign such a change, because it makes a thief's releases valid again. The commits are
+    compared instead of the cutoffs, because a new log can restate a cutoff and reorder what it inherits.
+    """
+    if old.policy.revoked_keys != new.policy.revoked_keys:
+        before, after = (_covered_by_cutoffs(logged, audit) for logged in (old, new))
+        for key in sorted(before.keys() & after.keys()):
+            if added := after[key] - before[key]:
+                owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
+                yield f"Accept the revoked key of {owner} again for {count_text(len(added), 'commit')}."
+
+
+def _covered_by_cutoffs(logged: LoggedPolicy, audit: AuditContext) -> dict[str, set[Outcome]]:
+    """Return the outcomes for which each revoked key counts. Of two cutoffs, the earlier one applies (V4)."""
+    heads = heads_of(outcomes := _outcomes_before(logged.position + 1, audit))
+    cutoffs = ((heads.index(key.good_until), key.id) for key in logged.policy.revoked_keys)
+    return {key: set(outcomes[:count]) for count, key in sorted(cutoffs, reverse=True)}
+
+
+def _outcomes_before(position: int, audit: AuditContext) -> tuple[Outcome, ...]:
+    """Return the outcomes of the log that was current just before a position, inherited ones first."""
+    first = audit.store.find(index_keys.LOGS, newest=1, before=position)[0]
+    return list_outcomes(InheritedOutcomes.of(first), audit.store, position)
+
+
 def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each new log that replaced an earlier log.
 
     A new log is the way to recover from data loss, and to retire old releases, but it could also be used to
     erase history. Recovery always changes the log's key, and never has a reason to omit anything. A planned
-    log keeps the key, and is routine unless it inherits commits that the old log does not show.
+    log keeps the key, and is routine unless it continues from something that the old log does not show.
+    Otherwise, a coordinator could withhold the old log's last policies together with the releases that they
+    allowed, and administrators could restore a retired release or invent a revocation.
     """
-    for old, new in pairwise(all_logs(audit.store)):
+    for new in all_logs(audit.store)[1:]:
         if not audit.period.has(new.entry.at):
             continue
-        old_commits = {outcome.commit for outcome in read_body(old.entry, PolicyEntryBody).inherited}
-        new_commits = {outcome.commit for outcome in read_body(new.entry, PolicyEntryBody).inherited}
-        known, dropped = set[str](), list[str]()
-        for logged in audit.store.scan(index_keys.COMMITS):
-            if logged.position < new.position:
-                known.add(commit := logged.entry.digest)
-                is_dropped = commit not in new_commits and (
-                    logged.position > old.position or commit in old_commits
-                )
-                if is_dropped and (request := find_request(logged.entry.ceremony, audit.store)):
-                    dropped.append(request_text(request))
-        unseen = len(new_commits - known - old_commits)
-        previous = audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0]
-        is_planned = is_planned_log(LoggedPolicy.of(previous).policy, new.policy)
+        before, after = (set(_outcomes_before(end, audit)) for end in (new.position, new.position + 1))
+        omitted, unseen = {outcome.commit for outcome in before - after}, len(after - before)
+        commits = (logged.entry for logged in audit.store.scan(index_keys.COMMITS))
+        requests = (find_request(entry.ceremony, audit.store) for entry in commits if entry.digest in omitted)
+        dropped = [request_text(request) for request in requests if request]
+        previous = LoggedPolicy.of(audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0])
+        is_planned = is_planned_log(previous.policy, new.policy)
         verb = "retires" if is_planned else "omits"
         details = [f"The new log {verb} {names_text(dropped)}"] if dropped else []
         if unseen:
-            details.append(
-                f"The new log inherits {count_text(unseen, 'commit')} that this copy does not have"
-            )
+            details.append(f"The new log inherits {count_text(unseen, 'commit')} that the old log lacks")
+        if skipped := len(new.policy.history) - len(previous.policy.lineage):
+            policies = count_text(skipped, "policy", "policies")
+            details.append(f"The new log follows {policies} that this copy does not have")
         usual_mark = Severity.FACT if is_planned else Severity.WARNING
         what = "a planned new log" if is_planned else "a new log; the old log may have continued"
         yield AuditRow(
             at=new.entry.at,
-            mark=Severity.CRITICAL if unseen or (dropped and not is_planned) else usual_mark,
+            mark=Severity.CRITICAL if unseen or (skipped if is_planned else dropped) else usual_mark,
             says=f"{names_text(signers_of(new))} started {what}",
             details=tuple(details),
             cells={

@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a policy change or a planned new log cannot hide an exception from the audit."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation, heads_of
+from quorumseal.rules.log_state import outcomes_of
+from tests.audit.harness import AuditHarness, ask, check, explained
+from tests.harness.documents import DAY, revoked_keys
+from tests.harness.in_memory_org import POLICY
+
+WITHOUT_RITA = tuple(signer for signer in POLICY.signers if signer.name != "rita")
+
+
+def start_planned_log(org: AuditHarness, *inherited: Outcome, good_until: str | None = None) -> None:
+    """Start a new log with the same log key, as administrators with modified agents could."""
+    log = replace(org.state.policy.log, origin=f"acme/{len(org.ended_logs) + 2}")
+    revoked = revoked_keys("rita", good_until) if good_until else ()
+    proposal = org.propose(log=log, seen=heads_of(inherited)[-1], revoked_keys=revoked)
+    org.adopt(replace(proposal, inherited=inherited))
+
+
+def since_now(org: AuditHarness) -> str:
+    """Let two days pass, and return the option that excludes everything earlier from the audit."""
+    org.wait(2 * DAY)
+    return f"--since {org.now:%F}"
+
+
+def test_a_planned_log_cannot_hide_the_policies_and_releases_at_the_end_of_the_old_log() -> None:
+    org = AuditHarness()
+    shown_to_auditor = org.page()
+    org.change(rules=tuple(replace(rule, veto=frozenset()) for rule in POLICY.rules))
+    org.release()
+    org.change(rules=POLICY.rules)
+    start_planned_log(org)
+    assert explained(org).keys() == {"policies"}
+    org.ended_logs = [shown_to_auditor]
+    assert check(org).exit == 3
+    assert [row["severity"] for row in ask(org, "logs")] == ["alarm"]
+    assert "The new log follows 2 policies that this copy does not have" in check(org).text
+
+
+def test_a_planned_log_cannot_quietly_make_a_retired_release_valid_again() -> None:
+    (org := AuditHarness()).release()
+    outcomes = outcomes_of(org.state, org.store)
+    org.change()
+    start_planned_log(org)
+    assert not explained(org)
+    start_planned_log(org, *outcomes)
+    assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [
+        ("fact", 0),
+        ("alarm", 1),
+    ]
+
+
+def test_a_planned_log_cannot_quietly_add_a_revocation_that_no_quorum_approved() -> None:
+    (org := AuditHarness()).release()
+    (outcome,) = outcomes_of(org.state, org.store)
+    forged = Revocation(product="widget", version="1.0", artifacts=frozenset(), until=None)
+    start_planned_log(org, outcome, replace(outcome, revocation=forged))
+    assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [("alarm", 1)]
+
+
+@pytest.mark.parametrize("how", ["policy", "planned log", "reordered log"])
+def test_making_a_stolen_keys_release_valid_again_is_an_exception(how: str) -> None:
+    (org := AuditHarness()).release("1.0")
+    org.release("2.0")
+    honest, stolen = outcomes = outcomes_of(org.state, org.store)
+    org.change(signers=WITHOUT_RITA, revoked_keys=revoked_keys("rita", heads_of([honest])[-1]))
+    period = since_now(org)
+    assert ask(org, "releases")[1]["state"] != "approved"
+    if how == "policy":
+        org.change(revoked_keys=revoked_keys("rita", heads_of(outcomes)[-1]))
+    elif how == "planned log":
+        start_planned_log(org, honest, stolen, good_until=heads_of(outcomes)[-1])
+    else:
+        start_planned_log(org, stolen, honest, good_until=heads_of([stolen])[-1])
+    assert ask(org, "releases")[1]["state"] == "approved"
+    assert explained(org, period) == {"policies": ["alice and bob relaxed a control in the policy"]}
+
+
+def test_listing_a_revoked_key_twice_does_not_hide_that_its_cutoff_moves() -> None:
+    (org := AuditHarness()).release()
+    late = revoked_keys("rita", org.state.witness_state.head)
+    org.change(signers=WITHOUT_RITA, revoked_keys=(*revoked_keys("rita"), *late))
+    period = since_now(org)
+    org.change(revoked_keys=late)
+    assert "Accept the revoked key of rita again for 1 commit." in check(org, period).text
+
+
+@pytest.mark.parametrize("how", ["earlier", "restated"])
+def test_a_cutoff_that_covers_no_further_release_is_not_an_exception(how: str) -> None:
+    (org := AuditHarness()).release("1.0")
+    org.release("2.0")
+    _, kept = outcomes_of(org.state, org.store)
+    org.change(signers=WITHOUT_RITA, revoked_keys=revoked_keys("rita", org.state.witness_state.head))
+    period = since_now(org)
+    if how == "earlier":
+        org.change(revoked_keys=revoked_keys("rita", FIRST_HEAD))
+    else:
+        start_planned_log(org, kept, good_until=heads_of([kept])[-1])
+    assert explained(org, period) == {}
