@@ -17,7 +17,7 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.key_and_release_history import Owners
 from quorumseal.governance.policy_diff import compare_policies, is_weaker_rule, requires_less
 from quorumseal.governance.report_types import PolicyChange
-from quorumseal.kernel.policy import Rule
+from quorumseal.kernel.policy import ReleaseKey, Rule
 from quorumseal.kernel.signers import Signer
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of
@@ -25,7 +25,7 @@ from quorumseal.rules.policy_lookup import LoggedPolicy
 
 _ROUTINE: Final = frozenset({
     "signer_added", "key_added", "passkey_added", "root_key_added", "second_key_added", "second_key_replaced",
-    "release_key_added", "release_key", "target_added", "publisher_removed", "ci_added",
+    "target_added", "publisher_removed", "ci_added",
 })  # fmt: skip
 _REPORTED_SEPARATELY: Final = frozenset({"log", "key_unblocked"})
 """The reports on new logs and on lost keys already list these changes."""
@@ -62,13 +62,13 @@ def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
 
 def describe_policies(policies: Iterable[LoggedPolicy], owners: Owners) -> Iterator[AdoptedPolicy]:
     """Describe each policy, given all policies from oldest to newest and the owners of their keys."""
-    old, products = None, set[str]()
+    old, former = None, set[str]()
     for new in policies:
         relaxed, routine = list[str](), list[str]()
         what = "changed the policy"
         if old is not None:
             for change in compare_policies(old.root, old.policy, new.root, new.policy, owners):
-                is_relaxed = change.weakens and _relaxes_control(change, old, new, products)
+                is_relaxed = change.weakens and _relaxes_control(change, old, new, former)
                 (relaxed if is_relaxed else routine).append(change_text(change))
         else:
             created = f"created the organization {new.root.organisation}"
@@ -82,15 +82,22 @@ def describe_policies(policies: Iterable[LoggedPolicy], owners: Owners) -> Itera
             routine=tuple(routine),
         )
         old = new
-        products.update(product for rule in new.policy.rules for product in rule.products)
+        former.update(product for rule in new.policy.rules for product in rule.products)
+        former.update(listed.key.id for listed in new.policy.release_keys)
 
 
-def _relaxes_control(change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy, products: Set[str]) -> bool:
-    """Return whether a marked change is an exception. ``products`` are those of all earlier policies."""
+def _relaxes_control(change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy, former: Set[str]) -> bool:
+    """Return whether a marked change is an exception.
+
+    ``former`` has the product names and the release key IDs of all earlier policies.
+    """
     match change.kind, change.facts:
         case "rule_added", {"new": Rule(action=action), "products": [*added]}:
             # A product that was removed is not new. Otherwise, two routine changes could weaken its rule.
-            return action.releases and not products.isdisjoint(added)
+            return action.releases and not former.isdisjoint(added)
+        case "release_key_added", {"key": ReleaseKey(key=key)}:
+            # Other tools still trust a former key. A new product with a weak rule must not take it over.
+            return key.id in former
         case "rule_changed", {"old": Rule() as was, "new": Rule() as now}:
             # More requesters, such as a CI job, still need the same approvals.
             return is_weaker_rule(now.action, replace(was, requesters=was.requesters | now.requesters), now)

@@ -5,10 +5,13 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation, heads_of
+from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.rules.log_state import outcomes_of
 from tests.audit.harness import AuditHarness, ask, check, explained
-from tests.harness.documents import DAY, revoked_keys
+from tests.harness.documents import DAY, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY
+from tests.harness.keys import key
+from tests.harness.org_with_findings import SCRIPT
 
 WITHOUT_RITA = tuple(signer for signer in POLICY.signers if signer.name != "rita")
 
@@ -101,3 +104,35 @@ def test_a_cutoff_that_covers_no_further_release_is_not_an_exception(how: str) -
     else:
         start_planned_log(org, kept, good_until=heads_of([kept])[-1])
     assert explained(org, period) == {}
+
+
+def test_a_warning_about_a_rejection_is_an_exception_unless_the_retry_is_one() -> None:
+    """Agents warn about replaced files too, if the coordinator withholds the reason for the rejection."""
+    org = AuditHarness()
+    org.reject(org.submit_request(), "carol")
+    retry = org.submit_request(artifacts=(subject(content=b"one byte more"),))
+    org.approve(retry, notes=org.decision_notes(replace(SCRIPT, code="rejected-before")))
+    assert explained(org).keys() == {"warnings"}
+
+
+def test_approving_other_files_first_does_not_hide_that_rejected_files_are_approved() -> None:
+    org = AuditHarness()
+    org.reject(org.submit_request(), "carol")
+    decoy = (subject(content=b"decoy"),)
+    org.release(artifacts=decoy)
+    org.release(action="revoke", artifacts=decoy)
+    org.release(lifts=frozenset({outcomes_of(org.state, org.store)[-1].commit}))
+    assert explained(org)["retries"] == ["alice and carol approved widget@1.0, which carol had rejected"]
+
+
+@pytest.mark.parametrize("pauses", [False, True])
+def test_moving_a_release_key_to_another_product_is_an_exception(pauses: bool) -> None:
+    org, listed = AuditHarness(), ReleaseKey(key=key("release"), products=frozenset({"widget"}))
+    org.change(release_keys=(listed,))
+    if pauses:
+        org.change(release_keys=())
+    assert not explained(org)
+    newcomer = frozenset({"newcomer"})
+    rules = (*POLICY.rules, *(replace(rule, products=newcomer) for rule in POLICY.rules))
+    org.change(rules=rules, release_keys=(replace(listed, products=newcomer),))
+    assert explained(org).keys() == {"policies"}

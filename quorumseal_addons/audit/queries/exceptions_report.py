@@ -188,10 +188,10 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
             objectors |= ceremony.objectors
             rejected_files |= files if ceremony.objectors else set()
             if objectors and ceremony.is_committed:
+                is_same = bool(files & rejected_files)
                 if audit.period.has(_date_of(ceremony)):
                     who = tuple(sorted(objectors))
                     what = f"{request_text(ceremony.request)}, which {names_text(who)} had rejected"
-                    is_same = bool(files & rejected_files)
                     says = (
                         f"{_approvers_text(ceremony)} approved {what}{'' if is_same else ' with other files'}"
                     )
@@ -199,7 +199,8 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
                     yield describe_ceremony(
                         ceremony, audit, says, severity, rejected_by=who, same_files=is_same
                     )
-                objectors, rejected_files = set(), set()
+                if is_same:  # Otherwise, approving other files first would hide a later exception.
+                    objectors, rejected_files = set(), set()
 
 
 def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:

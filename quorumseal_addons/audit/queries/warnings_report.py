@@ -23,7 +23,7 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import request_text, warnings_text
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
-from quorumseal_addons.audit.queries.exceptions_report import describe_ceremony, findings_of
+from quorumseal_addons.audit.queries.exceptions_report import describe_ceremony, findings_of, list_retries
 from quorumseal_addons.audit.queries.rows import AuditRow
 
 _BASELINE: Final = "baseline"
@@ -32,6 +32,7 @@ _BASELINE: Final = "baseline"
 
 def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approved request whose approvers accepted warnings, or may have accepted some."""
+    overruled = {(row.cells["release"], row.at) for row in list_retries(audit) if row.is_exception}
     for ceremony in audit.load(_find_warned(audit)):
         attached, approvals = audit.attached(ceremony), _approvals_of(ceremony)
         shown, unknown = _read_findings(approvals, attached)
@@ -47,7 +48,10 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
             Severity.UNKNOWN if unknown else Severity.FACT,
         )
         # A waiver, a lift, and an overruled rejection are each reported once, by their own query.
-        if codes - WARNINGS_ABOUT_EXCEPTIONS - {"rejected"}:
+        # A warning about a rejection that the retries query does not report must not vanish from both.
+        is_overruled = (ceremony.release, ceremony.ended_at) in overruled
+        rejections = {"rejected", "rejected-before"}
+        if codes - WARNINGS_ABOUT_EXCEPTIONS - rejections or (codes & rejections and not is_overruled):
             severity = seen[0].finding.mark
         found = tuple(_quote(shared, "shown to") for shared in seen)
         row = describe_ceremony(
