@@ -74,13 +74,14 @@ def draft_log_change(
 ) -> Proposal:
     """Draft a copy of the current policy with a new log key. A different ``origin`` starts a new log."""
     policy, settings = state.policy, require_readable(state.settings)
+    blocks = state.blocked if state.blocked and origin != policy.log.origin else None
     drafted = replace(
         policy,
         history=policy.lineage,
         seen=state.witness_state.head,
         expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else default_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
-        notes=replace(settings, at_once=None, unblocks=None, earlier_releases=None).to_json(),
+        notes=replace(settings, at_once=None, blocks=blocks, unblocks=None, earlier_releases=None).to_json(),
     )
     inherited = () if origin == policy.log.origin else outcomes_of(state, history)
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)

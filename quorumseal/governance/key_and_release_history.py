@@ -140,12 +140,19 @@ class PolicyContext(Frozen, dict=True):
 
     @cached_property
     def blocked_at(self) -> Mapping[str, datetime]:
-        """For each blocked key, the time of the first vote that led to the block."""
+        """For each blocked key, the time of the first vote that led to the block.
+
+        If the votes were in a part of a finished log that this copy lacks, this is the time at which the copy
+        begins. A coordinator that hides the votes must not make a theft appear more recent.
+        """
         blocks, blocked_at = all_blocks(self.history), {}
+        begins_at = self.history.find(index_keys.LOGS)[0].entry.at
         for key_id in self.state.blocked:
             times = [logged.entry.at for logged, block in blocks if key_id in block.keys]
             # Votes that expired without support are ignored. They would date a later theft far too early.
-            blocked_at[key_id] = min(at for at in times if times[-1] - at < MAX_VOTE_TIME)
+            blocked_at[key_id] = min(
+                (at for at in times if times[-1] - at < MAX_VOTE_TIME), default=begins_at
+            )
         return blocked_at
 
     @cached_property

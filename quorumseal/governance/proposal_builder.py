@@ -53,6 +53,8 @@ class DraftBase(Frozen):
     history: tuple[str, ...] = ()
     seen: str = FIRST_HEAD
     inherited: tuple[Outcome, ...] = ()
+    blocks: frozenset[str] = frozenset()
+    """The IDs of the keys that stay blocked, if the draft starts a new log."""
 
 
 def keyring_of(policy: Policy) -> Keyring:
@@ -91,6 +93,7 @@ def draft(
     settings = replace(
         config.settings,
         agents=tuple(AgentKey(name=name, key=key) for name, key in agents.items()),
+        blocks=base.blocks or None,
         unblocks=unblocks or None,
         holders=_draft_holders(config, keyring.holders),
     )

@@ -28,7 +28,7 @@ from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policy_lookup import is_planned_log
-from quorumseal.rules.policy_settings import agent_keys_of, is_demo, require_settings, unblocks_of
+from quorumseal.rules.policy_settings import agent_keys_of, blocks_of, is_demo, require_settings, unblocks_of
 from quorumseal.rules.proposals import Proposal, check_valid_successor
 
 MAX_POLICY_LIFETIME: Final = timedelta(days=2 * 366)
@@ -73,7 +73,11 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
         check_expiry(policy, at)
         return
     base = DraftBase(
-        root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited
+        root=state.root,
+        history=state.policy.lineage,
+        seen=policy.seen,
+        inherited=proposal.inherited,
+        blocks=blocks_of(policy),
     )
     _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
     good_until = {key.id: key.good_until for key in policy.revoked_keys}

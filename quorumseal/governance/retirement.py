@@ -85,9 +85,8 @@ def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at:
     heads = heads_of(inherited)
     restated = {head: heads[count] for head, count in zip(context.heads, counts, strict=True)}
     revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
-    # The list lets new agents start at this log, where they would not learn of a block in an earlier log.
-    # They also trust it to be complete, so an administrator whose copy may lack releases must not sign one.
-    has_no_list = state.blocked or find_unlisted_gap(context.history)
+    # New agents trust the list to be complete, so an administrator who may lack releases must not sign one.
+    has_no_list = find_unlisted_gap(context.history)
     digest = None if has_no_list else list_earlier_releases(context.history).digest_for(origin)
     notes = replace(require_settings(policy), earlier_releases=digest).to_json()
     policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys, notes=notes)

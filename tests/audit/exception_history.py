@@ -48,6 +48,7 @@ def eventful() -> AuditHarness:
     org.release("3.0")
     org.change(rules=(SCANNED, *POLICY.rules[1:]))
     org.release("3.3", waivers=names("scan"))
-    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    notes = {**(org.state.policy.notes or {}), "blocks": sorted(org.state.blocked)}
+    org.change(log=witnessed_log(origin="log.acme.example/2"), notes=notes)
     org.cosign_checkpoint()
     return org

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.proposal_checks import changes_only_log, check_change, check_since, check_sponsored
 from quorumseal.governance.proposal_review import review_change
 from quorumseal.governance.retirement import draft_new_log, select_retired
@@ -220,14 +221,22 @@ def test_signers_refuse_a_list_of_earlier_releases_that_they_cannot_reproduce(or
     assert answer(check_change, forged, org.memory, at=org.now) == "proposal.unsafe"
 
 
-def test_a_new_log_states_no_list_while_a_key_is_blocked() -> None:
+def test_a_new_log_lists_the_blocked_keys_and_later_drafts_do_not() -> None:
     org = OldOrg()
     before = draft_new_log(org.memory, set(), origin="acme/2", at=org.now)
     org.block("rita", "alice bob")
     after = draft_new_log(org.memory, set(), origin="acme/2", at=org.now)
-    assert require_settings(before.policy).earlier_releases
-    assert not require_settings(after.policy).earlier_releases
-    assert answer(check_change, before, org.memory, at=org.now) == "proposal.unsafe"
+    assert require_settings(before.policy).blocks is None
+    assert require_settings(after.policy).blocks == org.state.blocked
+    assert answer(check_change, before, org.memory, at=org.now) == "proposal.blocks"
+    check_change(after, org.memory, at=org.now)
+
+    org.change(log=after.policy.log, notes=after.policy.notes)
+    log = org.state.policy.log
+    for origin, blocks in ((log.origin, None), ("acme/3", org.state.blocked)):
+        later = draft_log_change(org.state, org.store, origin=origin, log_key=key("log/2"), at=org.now)
+        assert require_settings(later.policy).blocks == blocks
+        check_change(later, org.memory, at=org.now)
 
 
 @pytest.mark.parametrize(("shift", "result"), [(-1, OK), (1, "proposal.unsafe")])

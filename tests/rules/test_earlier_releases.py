@@ -188,12 +188,3 @@ def test_a_coordinator_that_cannot_produce_the_list_still_starts_the_log() -> No
     org = old_org()
     org.adopt(plan_log(org, digest_origin="acme/other"))
     assert [stored.entry.type for stored in org.store.entries[org.state.first :]] == ["policy", "status"]
-
-
-def test_the_coordinator_omits_the_list_while_a_key_is_blocked() -> None:
-    org = old_org()
-    proposal = plan_log(org)
-    org.block("dan", "alice bob")
-    org.adopt(proposal)
-    assert org.state.blocked
-    assert not has_list(org)

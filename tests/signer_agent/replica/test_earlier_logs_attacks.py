@@ -18,8 +18,9 @@ from quorumseal_addons.monitor.approvals import ReleaseReader
 from signer_agent.organization.proposals import read_policy_context
 from signer_agent.service.auto_approval import AutoApprover
 from signer_agent.signing.statements import now
+from tests.harness.agents import FakeTransport, branch_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, GOOD, need, rule, signer, subject
+from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
 from tests.harness.keys import secret
 
@@ -173,3 +174,47 @@ def test_the_monitor_reloads_old_releases_after_it_has_read_the_earlier_logs(peo
     assert list_versions() == ["2.0", "3.0"]
     carol.read_all_logs()
     assert list_versions() == ["1.0", "2.0", "3.0"]
+
+
+def test_votes_that_are_forged_at_the_end_of_a_finished_log_block_nobody(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    forged = FakeTransport(branch_of(people.org))
+    forged.org.block("bob", "carol rita")
+    people.org.release("0.9")
+    people.link.start_planned_log()
+    honest, first = people.link.read_log, forged.org.state.policy.log.origin
+
+    def read_log(origin: str | None, start: int, **_: float) -> LogPage:
+        if origin in (None, first) and start < forged.org.state.size:
+            return replace(forged.read_log(first, start), is_last=False)
+        return honest(people.org.state.policy.log.origin, 0) if origin == first else honest(origin, start)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(people.link, "read_log", read_log)
+        assert "log.blocks" in people.run("alice", "policy sign", exit_code=3).text
+    assert people.laptops.synced("alice").state == people.org.state
+    people.run("bob", "hold widget@0.9 --reason Broken --yes")
+
+
+@pytest.mark.parametrize("fault", ["none", "truncated", "withheld"])
+def test_an_agent_that_joins_late_knows_the_blocks_of_a_finished_log(people: CliOrg, fault: str) -> None:
+    people.org.release()
+    size = people.org.state.size
+    people.org.block("dan", "alice bob")
+    blocked, blocked_at = people.org.state.blocked, people.org.now
+    people.org.now += HOUR
+    people.link.start_planned_log()
+    if fault == "truncated":
+        truncate(people, 0, size)
+    elif fault == "withheld":
+        people.link.recent_log = people.link.oldest_log = 1
+    context = read_policy_context(people.laptops.synced("alice"))
+    assert context.state.blocked == context.blocked_at.keys() == blocked
+    if fault == "withheld":  # Without the log, nothing proves that the release predates the theft.
+        assert context.head_before(max(context.blocked_at.values()), blocked) == context.heads[0]
+    else:
+        assert max(context.blocked_at.values()) <= blocked_at
+    people.run("alice", "policy sign --yes")
+    (proposal,) = people.link.proposals
+    assert {key.id for key in proposal.policy.revoked_keys} == blocked
