@@ -212,4 +212,4 @@ def test_without_its_library_provenance_is_unknown(monkeypatch: pytest.MonkeyPat
     monkeypatch.setitem(sys.modules, "sigstore.models", None)
     with pytest.raises(UnverifiableError) as error:
         verify_provenance(GITHUB, [DIGEST], SOURCE)
-    assert "[agent,provenance]" in str(error.value)
+    assert "with the provenance extra" in str(error.value)
