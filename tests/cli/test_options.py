@@ -16,7 +16,9 @@ def parsed_type(action: Action) -> Any:
         return bool
     convert: Any = action.type or str
     item = convert if isinstance(convert, type) else get_type_hints(convert)["return"]
-    return GenericAlias(list, item) if isinstance(action, _AppendAction) or action.nargs in ("*", "+") else item
+    return (
+        GenericAlias(list, item) if isinstance(action, _AppendAction) or action.nargs in ("*", "+") else item
+    )
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -5,8 +5,9 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.rules.policy_settings import PolicySettings, SourceRepository, products_of
+from quorumseal.rules.policy_settings import PolicySettings, SourceRepository, products_of, status_url_of
 from tests.harness.in_memory_org import POLICY
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.kernel.results import MALFORMED, answer, reread
@@ -53,3 +54,10 @@ def test_a_job_and_an_account_have_one_spelling(part: str, name: str, value: str
 
 def test_the_products_of_a_policy_are_those_that_its_rules_name() -> None:
     assert products_of(POLICY) == {"gadget", "widget"}
+
+
+def test_only_readable_settings_give_a_status_url() -> None:
+    url = "https://releases.acme.example/status.json"
+    notes = PolicySettings(status_url=url).to_json()
+    assert status_url_of(replace(POLICY, notes=notes)) == url
+    assert status_url_of(replace(POLICY, notes={**notes, "future_setting": True})) is None
