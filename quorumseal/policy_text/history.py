@@ -9,6 +9,7 @@ A marked change is routine only if this module says so. A new kind of change is 
 default, and cannot be used to relax a control unnoticed.
 """
 
+import re
 from collections.abc import Iterable, Iterator, Set
 from datetime import datetime
 from typing import Final
@@ -22,10 +23,11 @@ from quorumseal.kernel.signers import Signer
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of
 from quorumseal.rules.policy_lookup import LoggedPolicy
+from quorumseal.rules.policy_settings import PolicySettings, Target, settings_of
 
 _ROUTINE: Final = frozenset({
     "signer_added", "key_added", "passkey_added", "root_key_added", "second_key_added", "second_key_replaced",
-    "target_added", "publisher_removed", "ci_added",
+    "publisher_removed", "ci_added",
 })  # fmt: skip
 _REPORTED_SEPARATELY: Final = frozenset({"log", "key_unblocked"})
 """The reports on new logs and on lost keys already list these changes."""
@@ -62,13 +64,15 @@ def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
 
 def describe_policies(policies: Iterable[LoggedPolicy], owners: Owners) -> Iterator[AdoptedPolicy]:
     """Describe each policy, given all policies from oldest to newest and the owners of their keys."""
-    old, former = None, set[str]()
+    old, former, targets = None, set[str](), set[Target]()
     for new in policies:
+        if isinstance(settings := settings_of(new.policy), PolicySettings):
+            targets.update(settings.targets or ())
         relaxed, routine = list[str](), list[str]()
         what = "changed the policy"
         if old is not None:
             for change in compare_policies(old.root, old.policy, new.root, new.policy, owners):
-                is_relaxed = change.weakens and _relaxes_control(change, old, new, former)
+                is_relaxed = change.weakens and _relaxes_control(change, old, new, former, targets)
                 (relaxed if is_relaxed else routine).append(change_text(change))
         else:
             created = f"created the organization {new.root.organisation}"
@@ -86,10 +90,13 @@ def describe_policies(policies: Iterable[LoggedPolicy], owners: Owners) -> Itera
         former.update(listed.key.id for listed in new.policy.release_keys)
 
 
-def _relaxes_control(change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy, former: Set[str]) -> bool:
+def _relaxes_control(
+    change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy, former: Set[str], targets: Set[Target]
+) -> bool:
     """Return whether a marked change is an exception.
 
-    ``former`` has the product names and the release key IDs of all earlier policies.
+    ``former`` has the product names and the release key IDs of all earlier policies. ``targets`` has the
+    targets of those policies and of the new one.
     """
     match change.kind, change.facts:
         case "rule_added", {"new": Rule(action=action), "products": [*added]}:
@@ -98,6 +105,12 @@ def _relaxes_control(change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy,
         case "release_key_added", {"key": ReleaseKey(key=key)}:
             # Other tools still trust a former key. A new product with a weak rule must not take it over.
             return key.id in former
+        case "target_added", {"new": Target(product=product, location=str(location))}:
+            # A product with a weak rule must not publish where users get another product.
+            taken = {_package_of(own.location) for own in targets if own.location and own.product != product}
+            return _package_of(location) in taken
+        case "target_added", _:
+            return False
         case "rule_changed", {"old": Rule() as was, "new": Rule() as now}:
             # More requesters, such as a CI job, still need the same approvals.
             return is_weaker_rule(now.action, replace(was, requesters=was.requesters | now.requesters), now)
@@ -111,3 +124,9 @@ def _relaxes_control(change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy,
             return False
         case _:
             return change.kind not in _ROUTINE | _REPORTED_SEPARATELY
+
+
+def _package_of(location: str) -> tuple[str, str]:
+    """Return a location's kind and the last part of its name, so that another spelling cannot disguise it."""
+    kind, _, name = location.lower().partition(" ")[0].partition(":")
+    return kind, re.sub(r"\.git\b|[._-]", "", name).rstrip("/").rpartition("/")[2]

@@ -7,6 +7,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation, heads_of
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.rules.log_state import outcomes_of
+from quorumseal.rules.policy_settings import Target
 from tests.audit.harness import AuditHarness, ask, check, explained
 from tests.harness.documents import DAY, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY
@@ -136,3 +137,27 @@ def test_moving_a_release_key_to_another_product_is_an_exception(pauses: bool) -
     rules = (*POLICY.rules, *(replace(rule, products=newcomer) for rule in POLICY.rules))
     org.change(rules=rules, release_keys=(replace(listed, products=newcomer),))
     assert explained(org).keys() == {"policies"}
+
+
+@pytest.mark.parametrize(
+    ("product", "location", "is_exception"),
+    [
+        ("newcomer", "pypi:acme-widget", True),
+        ("newcomer", "pypi:Acme_Widget https://pypi.acme.example/simple", True),
+        ("newcomer", "pypi:newcomer", False),
+        ("widget", "pypi:acme-widget", False),
+    ],
+)
+def test_a_target_at_another_products_location_is_an_exception(
+    product: str, location: str, is_exception: bool
+) -> None:
+    org, target = (
+        AuditHarness(),
+        Target(name="pypi", product="widget", files=("*",), location="pypi:acme-widget"),
+    )
+    org.change(notes=replace(org.settings, targets=(target,)).to_json())
+    assert not explained(org)
+    rules = (*POLICY.rules, *(replace(rule, products=frozenset({"newcomer"})) for rule in POLICY.rules))
+    added = replace(target, name="second", product=product, location=location)
+    org.change(rules=rules, notes=replace(org.settings, targets=(target, added)).to_json())
+    assert list(explained(org)) == ["policies"] * is_exception
