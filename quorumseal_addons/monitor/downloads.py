@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Downloads the items that cannot be judged from a listing alone.
 
-An item with an approved version is hashed if the registry gives no SHA-256 digest, and an npm tarball is also
-compared with its metadata. A release on GitHub has companions: its bundle, and the release key's files. They
+An item with an approved version is hashed if the registry gives no SHA-256 digest, and an npm tarball or a
+crate is also compared with its metadata.
+
+A release on GitHub has companions: its bundle, and the release key's files. They
 are created after the approval, so no request lists them. A name alone never excuses such a file, because an
 attacker chooses the name. Each one must verify for a release that its tag fits.
 """
@@ -25,15 +27,15 @@ from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.kernel.verifier import Bundle, VerificationInput, verify
 from quorumseal.rules.bundle_builder import bundle_name
 from quorumseal_addons.monitor.approvals import Release
+from quorumseal_addons.monitor.crates import find_crate_difference
 from quorumseal_addons.monitor.fetcher import MAX_LOCATION_SECONDS, Fetcher
 from quorumseal_addons.monitor.findings import Judge, Status
-from quorumseal_addons.monitor.items import CannotTellError, Item
+from quorumseal_addons.monitor.items import NOT_UNPACKED, CannotTellError, Item
 from quorumseal_addons.monitor.ledger import Sightings
 from quorumseal_addons.monitor.npm import find_difference, is_other_tarball
 
 MAX_DOWNLOAD_BYTES: Final = 512 << 20
 _HEADERS: Final = {"Accept": "application/octet-stream"}
-_NOT_UNPACKED: Final = "its metadata was not checked"
 
 
 def hash_items(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> Iterator[Exception]:
@@ -41,8 +43,9 @@ def hash_items(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> Iterator
     deadline, opened = time.monotonic() + MAX_LOCATION_SECONDS, dict[str, Item]()
     for key, seen in sightings.items():
         item = seen.item
-        is_open = item.sha256 and not (item.problem == _NOT_UNPACKED and judge.has_approved(item.sha256))
-        if is_open or not (seen.is_served and item.url and judge.releases_named_by(item)):
+        is_unchecked = item.problem == NOT_UNPACKED and judge.has_approved(item.sha256)
+        is_due = is_unchecked if item.sha256 else judge.releases_named_by(item)
+        if not (seen.is_served and item.url and is_due):
             continue
         try:
             # A dist-tag has the same fingerprint as its version, so their tarball is downloaded once.
@@ -59,12 +62,16 @@ def _open_item(item: Item, data: bytes, judge: Judge) -> Item:
     sha256 = hashlib.sha256(data).hexdigest()
     if not item.metadata:
         return replace(item, sha256=sha256)
+    if judge.location.kind == "crates":
+        if sha256 != item.sha256:
+            raise CannotTellError("the crate does not match the index's own checksum")
+        return replace(item, problem=find_crate_difference(item, data))
     if judge.has_approved(sha256):
         return replace(item, sha256=sha256, problem=find_difference(item, data))
     # A login page or a damaged download must not be permanently recorded as the version's content.
     if is_other_tarball(item, data):
         raise CannotTellError("the tarball does not match the registry's own digest")
-    return replace(item, sha256=sha256, problem=_NOT_UNPACKED)
+    return replace(item, sha256=sha256, problem=NOT_UNPACKED)
 
 
 def verify_companions(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> Iterator[Exception]:

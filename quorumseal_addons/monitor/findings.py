@@ -24,7 +24,7 @@ from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.images.reference import tag_fits
 from quorumseal_addons.monitor.approvals import Release
-from quorumseal_addons.monitor.items import Item, Listing, Location
+from quorumseal_addons.monitor.items import NOT_UNPACKED, Item, Listing, Location
 from quorumseal_addons.monitor.ledger import Sighting, Sightings
 from quorumseal_addons.monitor.npm import REMOVED
 
@@ -219,6 +219,9 @@ class Judge:
             is_revoked = item.sha256 in self._revoked_hashes or version_of(item) in self._revoked_versions
             return row(Status.INVALID, reason="was revoked or is on hold") if is_revoked else row(Status.KEPT)
         if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
+            return row(Status.UNKNOWN)
+        is_unchecked = item.problem == NOT_UNPACKED and any(self._is_bound(item, own) for own in same_bytes)
+        if seen.is_served and is_unchecked and self.location.kind == "crates":
             return row(Status.UNKNOWN)
         is_new_name = not was_approved and item.name not in self._listed_names
         is_new_tag = is_new_name and item.name == item.tag

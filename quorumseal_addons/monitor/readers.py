@@ -21,6 +21,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.system.http_client import HttpRequestError, HttpResponse, HttpUrl
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import MANIFEST_TYPES, Allowlist, Repository
+from quorumseal_addons.monitor.crates import index_directory, read_entry
 from quorumseal_addons.monitor.fetcher import Fetcher
 from quorumseal_addons.monitor.items import CannotTellError, Item, Listing, Location, fingerprint_of
 from quorumseal_addons.monitor.npm import read_packument
@@ -140,11 +141,14 @@ def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
 
 
 def _read_crates(name: str, url: str, get: _Get) -> Iterator[Item]:
-    name = name.lower()
-    directory = {1: "1", 2: "2", 3: f"3/{name[0]}"}.get(len(name), f"{name[:2]}/{name[2:4]}")
-    for crate in map(json.loads, get(f"{url}/{directory}/{name}", "*/*").body.splitlines()):
-        file_name, sha256 = f"{crate['name']}-{crate['vers']}.crate", crate["cksum"]
-        yield Item(name=file_name, fingerprint=sha256, sha256=sha256, is_withdrawn=crate["yanked"] is True)
+    lines = get(f"{url}/{index_directory(name.lower())}/{name.lower()}", "*/*").body.splitlines()
+    try:
+        template = json.loads(get(f"{url}/config.json", "*/*").body)["dl"]
+        template += "" if "{" in template else "/{crate}/{version}/download"
+    except Exception:  # A broken configuration must not hide an unapproved version.
+        yield from (read_entry(json.loads(line), url, "") for line in lines)
+        raise
+    yield from (read_entry(json.loads(line), url, template) for line in lines)
 
 
 def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:

@@ -76,11 +76,17 @@ def commit_of(build: str) -> str:
 @cache
 def content_of(kind: str, build: str) -> bytes:
     """Return the bytes of a build, which is named like its version, or anything else if it is malware."""
-    if kind != "npm":
+    if kind not in ("npm", "crates"):
         return f"{commit_of(build)}\n".encode()
-    manifest, packed = json.dumps({"name": "widget", "version": build}).encode(), io.BytesIO()
+    if kind == "crates":
+        return tarball_of(f"widget-{build}/Cargo.toml", b'[package]\nname = "widget"\n')
+    return tarball_of("package/package.json", json.dumps({"name": "widget", "version": build}).encode())
+
+
+def tarball_of(path: str, manifest: bytes) -> bytes:
+    packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
-        member = tarfile.TarInfo("package/package.json")
+        member = tarfile.TarInfo(path)
         member.size = len(manifest)
         archive.addfile(member, io.BytesIO(manifest))
     return packed.getvalue()
@@ -166,7 +172,9 @@ class Registry:
                         "vers": name,
                         "cksum": self._hash(build),
                         "yanked": name in self.withdrawn,
+                        "deps": [],
                     }
+                    | self.metadata.get(name, {})
                     for name, build in builds
                 )
                 return "".join(f"{json.dumps(crate)}\n" for crate in crates)
@@ -198,6 +206,10 @@ class Registry:
             return page() if callable(page) else page
         if path == LISTING_PATHS[self.kind]:
             return self.listing()
+        if path == "/config.json":
+            return Page(json.dumps({"dl": f"{self.url}/crates/{{version}}"}).encode())
+        if path.startswith("/crates/") and name in self.builds:
+            return Page(content_of("crates", self.builds[name]))
         if path.startswith("/tarballs/"):
             return Page(content_of("npm", name))
         if "/manifests/" in path and name in self.builds:
