@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the documentation site, and checks its accessibility, layout, and search in Chromium.
 
-To check every page, run ``QUORUMSEAL_DEEP=1 .venv/bin/pytest tests/docs/test_site.py``.
+To check every page, run ``scripts/test --deep tests/docs/test_site.py``.
 """
 
 import os
