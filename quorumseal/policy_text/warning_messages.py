@@ -29,7 +29,8 @@ NOTICE_TEMPLATES: Final = {
     "no_revoke_rule": "Releases of {products:products} cannot be revoked, because there is no revoke rule.",
     "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
     "involves no fewer people than a regular release.",
-    "break_glass_by_one_role": "A single role can approve a break-glass release of {products:products}.",
+    "break_glass_by_one_role": "A single role can approve a break-glass release of {products:products}. "
+    "In a team of this size, consider requiring two different roles in the break-glass rule.",
     "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
     # The kinds of key that a quorum depends on.
     "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "
@@ -62,9 +63,9 @@ NOTICE_TEMPLATES: Final = {
     "product_starts_without": "Unlike other products, {product} has no {missing:or}. To add what it needs, "
     'run "quorumseal policy edit".',
     "revoked_entirely": "Every signature by the revoked keys of {owners:and} becomes invalid.",
-    "revoked_after": "Whatever the revoked keys of {owners:and} signed stays valid only if it was fully "
-    "approved by {at:time}, when the {request.action:action} of {request.product} {request.version} was "
-    "approved. Their later signatures, including those on ratifications, become invalid.",
+    "revoked_after": "The revoked keys of {owners:and} still count for requests that were fully approved by "
+    "{at:time}, and for no later ones. The time of a theft is rounded down to an approved request, whoever "
+    "signed it. Here, that is the {request.action:action} of {request.product} {request.version}.",
     "new_log": "The current log ends. The new log inherits all releases and revocations that this computer "
     "knows of ({inherited:,} in total).",
     "new_log_retires": "The current log ends. The new log retires old releases and ended holds ({retired:,} "

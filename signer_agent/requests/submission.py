@@ -238,10 +238,8 @@ def _facts(
     yield "Requires", quorum_text(rule.quorum).capitalize() + veto
     if ratify_by and ratify_by < notes.deadline:
         yield "Deadline", f"{time_text(ratify_by)}, when the break-glass release expires"
-        yield (
-            "If late",
-            f"The release is invalid until ratified. The request ends on {time_text(notes.deadline)}",
-        )
+        last = time_text(notes.deadline)
+        yield "If late", f"The release stops verifying, but approvers can still ratify it until {last}"
     else:
         yield "Deadline", time_text(notes.deadline)
     if settings:

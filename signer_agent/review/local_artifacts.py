@@ -144,7 +144,7 @@ def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Fin
     if others or missing or not files.hashed:
         return
     if any(file.is_downloaded for file in files.hashed):
-        says = "The downloaded files match the request, but were not compared with your own build"
+        says = "The downloaded files match the request, but were not compared with a local build"
         yield Finding(code="downloaded", mark=Severity.UNKNOWN, says=says)
     else:
         says = "The local copies of the files match the hashes in the request"

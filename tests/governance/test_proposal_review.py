@@ -39,9 +39,9 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
     assert (said.invalidated, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
     assert notice_texts(said.consequences) == [
         (
-            "Whatever the revoked keys of carol signed stays valid only if it was fully approved by "
-            "4 Jan 2027, 09:01 UTC, when the release of widget 1.0 was approved. Their later signatures, "
-            "including those on ratifications, become invalid."
+            "The revoked keys of carol still count for requests that were fully approved by 4 Jan 2027, "
+            "09:01 UTC, and for no later ones. The time of a theft is rounded down to an approved request, "
+            "whoever signed it. Here, that is the release of widget 1.0."
         ),
     ]
     assert notice_texts(said.warnings) == [

@@ -222,7 +222,7 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
         assert "download failed" in people.refused("alice", APPROVE, "yes").text
         home = people.laptops.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
-        assert "not compared with your own build" in people.run("alice", f"{APPROVE} --yes").text
+        assert "not compared with a local build" in people.run("alice", f"{APPROVE} --yes").text
     assert asked == [f"/dist/{ARTIFACT}"]
 
 

@@ -90,7 +90,7 @@ function drawFindings(findings) {
 }
 
 function drawDecisions({decisions}) {
-  const how = ({kind, roles, checks, byPasskey, isMachine, isRenewed}) => [kind == 'rejection' ? 'rejected' : roles.join(', '),
+  const how = ({kind, roles, checks, byPasskey, isMachine, isRenewed}) => [kind == 'rejection' ? 'rejected' : roles.filter(role => role != 'everyone').join(', '),
     checks.length && `checks passed: ${checks.join(', ')}`, byPasskey && 'by passkey', isMachine && 'machine signer', isRenewed && 'renewed'].filter(Boolean).join(' · ')
   const draw = decision => {
     const face = element('span', 'face', decision.name[0])
