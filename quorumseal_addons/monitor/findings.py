@@ -220,9 +220,12 @@ class Judge:
             return row(Status.INVALID, reason="was revoked or is on hold") if is_revoked else row(Status.KEPT)
         if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
             return row(Status.UNKNOWN)
-        is_unchecked = item.problem == NOT_UNPACKED and any(self._is_bound(item, own) for own in same_bytes)
-        if seen.is_served and is_unchecked and self.location.kind == "crates":
-            return row(Status.UNKNOWN)
+        unchecked = [own for own in same_bytes if item.problem == NOT_UNPACKED and self._is_bound(item, own)]
+        if seen.is_served and unchecked and self.location.kind == "crates":
+            if any(release.is_valid for release in unchecked):
+                return row(Status.UNKNOWN)
+            # A registry must not be able to hide a revoked crate by refusing the monitor's download.
+            return row(Status.INVALID, unchecked[-1], _INVALID[unchecked[-1].validity])
         is_new_name = not was_approved and item.name not in self._listed_names
         is_new_tag = is_new_name and item.name == item.tag
         if self._tags_start_requests and is_new_tag and not self.releases_named_by(item):

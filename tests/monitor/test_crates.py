@@ -87,3 +87,10 @@ def test_a_failed_download_makes_the_check_incomplete_and_hides_nothing(world: W
     world.expect("critical: *1.0.1* was not approved.", "unknown: Cannot tell *")
     registry.overrides.clear()
     world.expect("critical: *1.0.1* was not approved.")
+
+
+def test_a_failed_download_does_not_hide_that_a_revoked_crate_is_served(world: World) -> None:
+    registry = world.start("crates", "1.0.0")
+    world.approve(registry, "1.0.0", "revoke")
+    registry.overrides["/crates/1.0.0"] = Page(b"Please log in.")
+    world.expect("critical: * was revoked, but is still served.", "unknown: Cannot tell *")
