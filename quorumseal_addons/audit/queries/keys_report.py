@@ -20,6 +20,7 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_lookup import is_planned_log
+from quorumseal.rules.policy_settings import blocks_of
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.statement_checks import read_statement
 from quorumseal.terminal.formatting import count_text, names_text
@@ -84,6 +85,13 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
     previous = None
     for adopted in audit.policies():
         old, previous = previous, adopted.policy
+        # A coordinator can hide the votes in a finished log, but not the blocks that the next log lists.
+        for key in sorted(blocks_of(adopted.policy)):
+            owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
+            unblocked_at = audit.replay.unblocked_at.get(key)
+            first = KeyIncident(owner=owner, asked_at=adopted.entry.at, unblocked_at=unblocked_at)
+            incident = incidents.get(key, first)
+            incidents[key] = replace(incident, blocked_at=incident.blocked_at or adopted.entry.at)
         for revoked in adopted.policy.revoked_keys:
             is_known = revoked.id in incidents and incidents[revoked.id].good_until
             if old and is_known and (revoked in old.revoked_keys or is_planned_log(old, adopted.policy)):

@@ -218,3 +218,18 @@ def test_an_agent_that_joins_late_knows_the_blocks_of_a_finished_log(people: Cli
     people.run("alice", "policy sign --yes")
     (proposal,) = people.link.proposals
     assert {key.id for key in proposal.policy.revoked_keys} == blocked
+
+
+@pytest.mark.parametrize("fault", ["none", "truncated", "withheld"])
+def test_an_audit_reports_a_blocked_key_whose_votes_are_hidden(people: CliOrg, fault: str) -> None:
+    size = people.org.state.size
+    people.org.block("dan", "alice bob")
+    people.org.now += HOUR
+    people.link.start_planned_log()
+    if fault == "truncated":
+        truncate(people, 0, size)
+    elif fault == "withheld":
+        people.link.recent_log = people.link.oldest_log = 1
+    text = people.run("alice", "audit query keys", exit_code=None).text
+    assert text.count("dan's key was reported lost or stolen") == 1
+    assert "it has not been revoked" in text
