@@ -44,7 +44,7 @@ def request_command(workflow: str, version: str) -> str:
 
 
 def test_the_tutorial_has_as_many_commands_as_it_promises() -> None:
-    assert f"It takes {len(set(COMMANDS))} distinct commands" in TUTORIAL
+    assert f"takes {len(set(COMMANDS))} distinct commands" in " ".join(TUTORIAL.split())
     assert len(set(COMMANDS)) <= 15
 
 

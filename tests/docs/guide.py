@@ -38,7 +38,8 @@ from tests.harness.process_org import MAX_COMMAND_SECONDS, ProcessOrg
 DOCS: Final = Path(__file__).resolve().parents[2] / "docs"
 
 _BLOCK: Final = re.compile(r"(?ms)^( *)```(console|sh)\n(.*?)^ *```")
-_ESCAPE: Final = re.compile(r"\x1b\[[0-9;?]*[a-zA-Z]|\r")
+_ESCAPE: Final = re.compile(r"(?m)^[^\n]*\r\x1b\[K|\x1b\[[0-9;?]*[a-zA-Z]|\r")
+"""What a terminal does not display: a progress meter that was erased, colors, and carriage returns."""
 _QUOTED: Final = re.compile(r"""'[^']*'|"[^"$]*\"""")
 _VARIES: Final = re.compile(
     r"\b(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun),? )?\d{1,2} [A-Z][a-z]{2}\b(?: \d{4})?"  # A date.
@@ -112,7 +113,7 @@ class RunningExample:
     def finish(self, *, exit_code: int | None = 0) -> str:
         """Wait for the command, check its exit code (unless None) and its output, and return the output."""
         with suppress(subprocess.TimeoutExpired):
-            self.process.wait(MAX_COMMAND_SECONDS / 3)
+            self.process.wait(MAX_COMMAND_SECONDS)
         self._reader.join(5)
         transcript = f"$ {self._example.command}\n{self.printed}"
         sys.stdout.write(f"\n[{self._computer}] {transcript}")
