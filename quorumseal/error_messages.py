@@ -259,7 +259,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      *_CORRECT),
     ("proposal.agents", "The proposal lists an agent key twice, as a signing key, or as a revoked key",
      *_CORRECT),
-    ("proposal.blocks", "The proposal does not list the same blocked keys as the log",
+    ("proposal.blocks", "The proposal omits a blocked key, or lists a key that it cannot block",
      "Whoever proposed the new log must propose it again. If the operator needs your copy of the log, run:",
      "fetch --log log.transfer"),
     ("proposal.unblocks", "The proposal unblocks a key that is not blocked", *_REDRAFT),

@@ -46,11 +46,15 @@ def _give_to_service(settings: CoordinatorSettings, name: str) -> str:
     return name
 
 
-def propose_log(storage: Storage, key: Key, *, origin: str) -> None:
+def propose_log(
+    storage: Storage, key: Key, *, origin: str, also_blocked: frozenset[str] = frozenset()
+) -> None:
     """Store an unsigned proposal to use ``key`` as the log key. A changed ``origin`` starts a new log."""
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:
             raise QuorumsealError("coordinator.not_founded")
-        proposal = draft_log_change(head.state, transaction, origin=origin, log_key=key, at=at)
+        proposal = draft_log_change(
+            head.state, transaction, origin=origin, log_key=key, at=at, also_blocked=also_blocked
+        )
         put_drafted(transaction, proposal, at=at)

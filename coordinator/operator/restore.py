@@ -13,6 +13,7 @@ from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from coordinator.log.backup import examine_backup, is_backup, restore_backup
@@ -27,11 +28,13 @@ from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.errors import RESTORE
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.rules import index_keys
+from quorumseal.rules.key_blocks import listed_keys
 from quorumseal.rules.log_state import LogState, outcomes_of
 from quorumseal.system.files import open_regular_file, read_bytes
 from quorumseal.terminal.formatting import count_text, names_text
@@ -49,6 +52,10 @@ class RestoreResult(Frozen):
     head: LogHead | None
     former: str | None = None
     """Where the previous database was moved, if it was replaced."""
+    conflicting: tuple[Path, ...] = ()
+    """The log exports that were not imported, because they are from another side of a split view."""
+    also_blocked: frozenset[str] = frozenset()
+    """The IDs of the keys that are blocked in those exports."""
 
     @property
     def entries(self) -> int:
@@ -78,7 +85,8 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
 
     If ``has_key`` is true, an imported log must be signed with one of this coordinator's log keys. Otherwise,
     nothing here proves that the log is authentic, and the policy administrators must confirm it when they
-    sign the proposal for a new log.
+    sign the proposal for a new log. In that case, an export that conflicts with the database contributes only
+    its key blocks, because the agents on both sides of a split view must be able to accept the new log.
     """
     former = None
     for backup in filter(is_backup, files):
@@ -91,12 +99,39 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
 
     # Import the longest export first, because a shorter export may end before the log key was rotated.
     lengths = {path: _count_entries(path) for path in files if not is_backup(path)}
+    conflicts: dict[Path, UserFacingError] = {}
     for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
         with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
             items = _showing_progress(copy, lengths[copy])
-            import_log(storage, items, at=datetime.now(UTC), check=check_own)
+            try:
+                import_log(storage, items, at=datetime.now(UTC), check=check_own)
+            except UserFacingError as error:
+                if has_key or error.code != "log.fork":
+                    raise
+                conflicts[copy] = error
+    sides = [(*_read_alone(copy, settings.organisation), error) for copy, error in conflicts.items()]
     with closing(Storage(settings.database, settings.organisation)) as storage, storage.reading() as reader:
-        return RestoreResult(head=load_head(reader), former=former)
+        restored = RestoreResult(head=load_head(reader), former=former, conflicting=tuple(conflicts))
+        for side, outcomes, conflict in sides:
+            state = restored.require_state()
+            # Skipping the export must lose no policy, release, or revocation. The check of the policy also
+            # keeps a member from supplying blocks from an invented organization that has the same name.
+            if side.policy.digest not in state.policy.lineage or outcomes - {*outcomes_of(state, reader)}:
+                raise conflict
+            blocked = side.blocked & listed_keys(state.policy, state.root)
+            restored = replace(restored, also_blocked=restored.also_blocked | blocked)
+    return restored
+
+
+def _read_alone(copy: Path, organisation: str) -> tuple[LogState, set[Outcome]]:
+    """Verify a log export in a temporary database, and return its last state and its outcomes."""
+    with (
+        TemporaryDirectory() as directory,
+        closing(Storage(str(Path(directory, "export.db")), organisation, create=True)) as storage,
+    ):
+        state = import_log(storage, read_transfer_file(str(copy)), at=datetime.now(UTC)).state
+        with storage.reading() as reader:
+            return state, {*outcomes_of(state, reader)}
 
 
 def continue_without(storage: Storage, names: Sequence[str]) -> None:

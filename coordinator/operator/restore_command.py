@@ -232,7 +232,7 @@ def _begin_in_place(
     existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
     change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
     settings = read_settings(settings.directory)
-    _propose_new_log(settings)
+    _propose_new_log(settings, restored)
     return settings, restored
 
 
@@ -255,14 +255,16 @@ def _begin_in_new_directory(
         except UserFacingError as error:
             error.lead = "No new log was proposed"
             raise
-        _propose_new_log(settings)
+        _propose_new_log(settings, restored)
     return settings, restored
 
 
-def _propose_new_log(settings: CoordinatorSettings) -> None:
+def _propose_new_log(settings: CoordinatorSettings, restored: RestoreResult) -> None:
     key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
     with closing(Storage(settings.database, settings.organisation)) as storage:
-        propose_log(storage, key, origin=origin_of(settings.organisation, key))
+        propose_log(
+            storage, key, origin=origin_of(settings.organisation, key), also_blocked=restored.also_blocked
+        )
 
 
 @contextmanager
@@ -353,7 +355,12 @@ def _report_new_log(
     lines = make_address_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(invitation) for name, invitation in lines.items()}
-        print_json({**_restored_json(settings, restored, files), "proposed": key, "invitations": invitations})
+        proposed = {
+            "proposed": key,
+            "invitations": invitations,
+            "conflicting": [*map(str, restored.conflicting)],
+        }
+        print_json({**_restored_json(settings, restored, files), **proposed})
         return
     screen = Screen(sys.stdout)
     screen.say(
@@ -364,6 +371,9 @@ def _report_new_log(
     screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")
     screen.add("If you left out a member's log export, run this command again with it before anyone signs.")
     screen.add("Requests that were open must be submitted again in the new log.")
+    for file in restored.conflicting:
+        text = f"{shell_quote(str(file))} conflicts with the restored log, so only its key blocks were kept."
+        screen.say(Severity.WARNING, f"{text} Give this evidence of a split view to your auditor.")
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)

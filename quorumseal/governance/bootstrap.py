@@ -70,11 +70,20 @@ def draft_first_policy(
 
 
 def draft_log_change(
-    state: LogState, history: LogHistory, *, origin: str, log_key: Key, at: datetime
+    state: LogState,
+    history: LogHistory,
+    *,
+    origin: str,
+    log_key: Key,
+    at: datetime,
+    also_blocked: frozenset[str] = frozenset(),
 ) -> Proposal:
-    """Draft a copy of the current policy with a new log key. A different ``origin`` starts a new log."""
+    """Draft a copy of the current policy with a new log key. A different ``origin`` starts a new log.
+
+    A new log keeps the blocks of ``state``, and those in ``also_blocked``, which other copies have.
+    """
     policy, settings = state.policy, require_readable(state.settings)
-    blocks = state.blocked if state.blocked and origin != policy.log.origin else None
+    blocks = (state.blocked | also_blocked or None) if origin != policy.log.origin else None
     drafted = replace(
         policy,
         history=policy.lineage,

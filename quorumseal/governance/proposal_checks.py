@@ -113,10 +113,16 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
 
     The proposal may also renew a policy that is about to expire. It may not retire anything, because a
     coordinator could otherwise invalidate releases with the help of administrators who sign with ``--yes``.
+    A new log may list blocks that this copy lacks, which the signer must confirm without ``--yes``.
     """
     policy, state = proposal.policy, context.state
     allowed = draft_log_change(
-        state, context.history, origin=policy.log.origin, log_key=policy.log.key, at=at
+        state,
+        context.history,
+        origin=policy.log.origin,
+        log_key=policy.log.key,
+        at=at,
+        also_blocked=blocks_of(policy),
     ).policy
     is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
     same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed

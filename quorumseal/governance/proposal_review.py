@@ -28,6 +28,7 @@ from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_settings import (
     PolicySettings,
     agent_keys_of,
+    blocks_of,
     products_of,
     settings_of,
     unblocks_of,
@@ -249,9 +250,22 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
         yield notice("requests_interrupted", releases=releases)
 
 
+def owners_of_unseen_blocks(policy: Policy, context: PolicyContext) -> set[str]:
+    """Return the owners of the keys that a new log would block, although this copy has no such block.
+
+    The block may come from the other side of a split view. The coordinator could also have invented it, so
+    that the next policy revokes an innocent key. Only a person can find out which of these is true.
+    """
+    unseen = blocks_of(policy) - context.state.blocked
+    owners = find_owners(context.history, unseen)
+    return {owners[key_id][0] if key_id in owners else UNKNOWN_OWNER for key_id in unseen}
+
+
 def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
-    """Warn about blocked keys that the policy does not revoke, and about former keys that it lists again."""
+    """Warn about unseen blocks, blocked keys that are not revoked, and former keys that are listed again."""
     state, history = context.state, context.history
+    if owners := owners_of_unseen_blocks(policy, context):
+        yield notice("blocks_unseen", owners=owners)
     if owners := {owner for owner, _ in find_owners(history, unresolved_blocks(policy, state)).values()}:
         yield notice("blocked_keys_not_revoked", owners=owners)
     before, after = keyring_of(state.policy), keyring_of(policy)

@@ -80,6 +80,8 @@ def run(options: Options) -> int:
         reason = "--yes also requires --code, and does not accept a code that came with the invitation"
         next_step = "Get the verification code from a colleague's screen, and add --code CODE."
         raise UserFacingError("join.code", reason, next_step)
+    # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
+    is_code_sent = options.code is None or options.line not in (None, "-")
     options.code = sent_code if options.code is None else options.code
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
@@ -92,7 +94,9 @@ def run(options: Options) -> int:
             enroll(agent, invitation)
         if is_first_time:
             waits = not (options.no_wait or agent.is_air_gapped)
-            confirmation = JoinConfirmation(agent, screen, code=options.code, yes=options.yes)
+            confirmation = JoinConfirmation(
+                agent, screen, code=options.code, is_code_sent=is_code_sent, yes=options.yes
+            )
             if not confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
                 _report_waiting(agent, confirmation, screen, as_json=options.json)
                 return ExitCode.WAITING if waits else ExitCode.DONE

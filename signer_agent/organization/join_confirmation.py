@@ -59,6 +59,10 @@ from signer_agent.signing.statements import now
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
 _UNCHECKED: Final = "No verification code was compared, so the coordinator could have inserted its own keys."
+_SENT_CODE: Final = (
+    "The verification code matches the one that came with the invitation. That proves something only if the "
+    "code came from a colleague, and not from the operator or the coordinator."
+)
 _CODE_OF_LOG: Final = re.compile(r"([0-9]{1,18}):?([0-9]{80})")
 
 
@@ -70,8 +74,11 @@ class JoinConfirmation:
         waits_for: A phrase that describes what is pending, such as "alice and carol to join".
     """
 
-    def __init__(self, agent: Agent, screen: Screen, *, code: str | None, yes: bool) -> None:
+    def __init__(
+        self, agent: Agent, screen: Screen, *, code: str | None, is_code_sent: bool, yes: bool
+    ) -> None:
         self._agent, self._screen, self._code, self._yes = agent, screen, code, yes
+        self._is_code_sent = is_code_sent
         self._confirmed_file = str(agent.home.directory / "confirmed")
         self._shown: str | None = None
         self.awaited: tuple[str, ...] = ()
@@ -146,7 +153,7 @@ class JoinConfirmation:
             draw_code(screen, heading, format_verification_code(policy.digest))
         else:
             check_code_of_policy(self._code, policy)
-        self._confirm(signs=signs)
+        self._confirm(format_verification_code(policy.digest), signs=signs)
         replace_file(self._confirmed_file, f"{root.digest} {policy.digest}".encode())
 
     def _has_confirmed(self, root: str, policy: str) -> bool:
@@ -195,10 +202,14 @@ class JoinConfirmation:
         else:
             current = load_policy(self._agent.history, state.policy.digest)
             check_code_of_log(self._code, self._agent, covering=current.position)
-        self._confirm(signs=False)
+        self._confirm(format_log_verification_code(state), signs=False)
 
-    def _confirm(self, *, signs: bool) -> None:
-        if self._code is not None:
+    def _confirm(self, own_code: str, *, signs: bool) -> None:
+        if self._code is not None and self._is_code_sent:
+            # Whoever wrote the invitation could have added the code of an organization that they invented.
+            self._screen.say(Severity.UNKNOWN, _SENT_CODE, indent=GAP)
+            draw_code(self._screen, "If it did not, call a colleague and compare this code.", own_code)
+        elif self._code is not None:
             self._screen.say(Severity.PROVED, "The verification code matches the one you gave.", indent=GAP)
         elif self._yes:
             _check_may_skip_code(self._agent)

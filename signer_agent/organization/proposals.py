@@ -25,6 +25,7 @@ from quorumseal.governance.proposal_review import (
     ProposalReview,
     missing_signatures,
     new_offline_keys,
+    owners_of_unseen_blocks,
     review_change,
     sponsors_of,
 )
@@ -210,6 +211,14 @@ def show_and_sign(
     if not sources:
         reason = "You cannot sign this proposal, because this agent has no administrator's key"
         raise UserFacingError("proposal.not_yours", reason, "Ask the policy administrators to sign it.")
+    if yes and (owners := owners_of_unseen_blocks(proposal.policy, context)):
+        raise UserFacingError(
+            "proposal.unseen_blocks",
+            f"Nothing was signed, because --yes cannot confirm the blocks of {all_of(sorted(owners))},"
+            " which your copy of the log does not have",
+            "Ask your colleagues whether they have seen these blocks. If so, run this without --yes:",
+            command=agent.home.command(f"policy sign {name_of(proposal)}"),
+        )
     if yes and review.unproven:
         raise UserFacingError(
             "proposal.unproven",

@@ -14,6 +14,7 @@ from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.statements import Request
 from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.rules.earlier_releases import list_earlier_releases
+from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.log_state import outcomes_of
 from quorumseal.rules.policy_settings import require_settings
 from quorumseal.rules.proposals import Proposal
@@ -246,3 +247,17 @@ def test_the_cutoff_of_a_revoked_key_can_only_move_back(shift: int, result: str)
     moved = tuple(replace(old, good_until=heads[heads.index(old.good_until) + shift]) for old in revoked)
     proposal = with_policy(org.wish(), revoked_keys=moved)
     assert answer(check_change, proposal, org.memory, at=org.now) == result
+
+
+def test_a_recovery_may_list_an_unseen_block_and_the_signer_is_told_whose_it_is() -> None:
+    org = OldOrg()
+    keys = keys_of("rita", org.state.policy, org.state.root)
+    proposal = draft_log_change(
+        org.state, org.store, origin="acme/2", log_key=key("log/2"), at=org.now, also_blocked=keys
+    )
+    check_sponsored(proposal, org.memory, at=org.now)
+    check_change(proposal, org.memory, at=org.now)
+    warning = "The new log blocks keys of rita that are not blocked in your copy"
+    assert warning in " ".join(notice_texts(review_change(proposal, org.memory, at=org.now).warnings))
+    org.block("rita", "alice bob")
+    assert warning not in " ".join(notice_texts(review_change(proposal, org.memory, at=org.now).warnings))

@@ -13,6 +13,7 @@ from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import Proposal, build_signed_policy
 from tests.harness.agents import branch_of
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
+from tests.harness.keys import key
 from tests.kernel.results import answer
 
 
@@ -46,10 +47,22 @@ def test_a_new_log_that_was_signed_before_a_block_cannot_end_it() -> None:
     assert answer(append_entry, org.state, entry_of(org, proposal), org.store, at=org.now) == "log.blocks"
 
 
-def test_a_proposal_cannot_invent_a_block() -> None:
+def test_a_new_log_can_add_a_block_but_cannot_exchange_one_for_another() -> None:
     org = InMemoryOrg()
-    keys = sorted(keys_of("dan", org.state.policy, org.state.root))
-    assert answer(org.adopt, propose_log(org, blocks=keys)) == "proposal.blocks"
+    org.block("rita", "alice bob")
+    keys = keys_of("dan", org.state.policy, org.state.root)
+    both = keys | org.state.blocked
+    assert answer(org.adopt, propose_log(org, blocks=sorted(keys))) == "proposal.blocks"
+    org.adopt(propose_log(org, blocks=sorted(both)))
+    assert org.state.blocked == both
+
+
+def test_a_new_log_cannot_block_a_key_that_it_unblocks_or_does_not_list() -> None:
+    org = InMemoryOrg()
+    assert answer(org.adopt, propose_log(org, blocks=[key("stranger").id])) == "proposal.blocks"
+    org.block("dan", "alice bob")
+    keys = sorted(org.state.blocked)
+    assert answer(org.adopt, propose_log(org, blocks=keys, unblocks=keys)) == "proposal.blocks"
 
 
 def test_the_list_is_refused_and_has_no_effect_within_a_log() -> None:

@@ -184,3 +184,20 @@ def test_a_code_inside_the_invitation_does_not_let_yes_trust_an_invented_organiz
         assert alice.join(log_of(invented), line, "--yes", "--code", "") == 3
     assert alice.join(log_of(invented), f"{LINE} --code 0000") == 3  # Without --yes, the code is checked.
     assert alice.join(log_of(invented), LINE, "--yes", "--code", code) == 0
+
+
+@pytest.mark.parametrize("is_pasted_into_shell", [False, True])
+def test_a_code_that_came_with_the_invitation_is_not_presented_as_proof(
+    alice: Founder, is_pasted_into_shell: bool
+) -> None:
+    invented = InMemoryOrg(at=now() - DAY)
+    code = format_log_verification_code(invented.state)
+    words = [LINE, "--code", code] if is_pasted_into_shell else [f"{LINE} --code {code}"]
+    alice.join(log_of(invented), *words)
+    screen = " ".join(alice.screen.split())
+    assert "? The verification code matches the one that came with the invitation." in screen
+    assert f"call a colleague and compare this code. {code}" in screen
+    assert "the one you gave" not in screen
+    assert not alice.trust_file.exists()
+    assert alice.join(log_of(invented), "--code", code, "--yes") == 0
+    assert "matches the one you gave" in alice.screen

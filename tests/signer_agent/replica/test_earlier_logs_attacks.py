@@ -7,6 +7,7 @@ from io import StringIO
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.retirement import draft_new_log
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
@@ -15,14 +16,14 @@ from quorumseal.rules.policy_settings import Target, require_settings
 from quorumseal.terminal.screen import Screen
 from quorumseal.wire.transport import LogPage
 from quorumseal_addons.monitor.approvals import ReleaseReader
-from signer_agent.organization.proposals import read_policy_context
+from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.service.auto_approval import AutoApprover
 from signer_agent.signing.statements import now
 from tests.harness.agents import FakeTransport, branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
-from tests.harness.keys import secret
+from tests.harness.keys import key, secret
 
 OTHER = b"other bytes"
 
@@ -233,3 +234,38 @@ def test_an_audit_reports_a_blocked_key_whose_votes_are_hidden(people: CliOrg, f
     text = people.run("alice", "audit query keys", exit_code=None).text
     assert text.count("dan's key was reported lost or stolen") == 1
     assert "it has not been revoked" in text
+
+
+def test_administrators_on_both_sides_of_a_split_view_sign_one_recovery(people: CliOrg) -> None:
+    people.run("alice", "policy edit --renew --yes")  # Signers accept only a policy that they can redraft.
+    people.run("bob", "policy sign", "yes", exit_code=None)
+    people.org.now = now()
+    people.org.adopt(people.link.proposals.pop())
+    people.link.proposals.clear()
+    org, other = people.org, branch_of(people.org)
+    org.block("dan", "alice bob")
+    other.block("rita", "alice bob")
+    both = org.state.blocked | other.state.blocked
+    people.link.org = other
+    people.laptops.synced("bob")
+    people.link.org = org
+    people.link.put_proposal(
+        draft_log_change(
+            org.state, org.store, origin="acme/2", log_key=key("log/2"), at=now(), also_blocked=both
+        )
+    )
+    for name, unseen in ("alice", "rita"), ("bob", "dan"):
+        proposal = people.link.proposals[-1]
+        refused = people.run(name, f"policy sign {name_of(proposal)} --yes", exit_code=3)
+        assert f"--yes cannot confirm the blocks of {unseen}," in refused.text
+        assert people.link.proposals[-1] == proposal
+        assert (
+            f"The new log blocks keys of {unseen} that"
+            in people.run(name, "policy sign", "yes", exit_code=None).text
+        )
+    state = org.state
+    people.link.finished.append((state.policy.log.origin, state.first, state.size, org.checkpoint()))
+    org.adopt(people.link.proposals[-1])
+    org.log_key = "log/2"
+    for name in "alice", "bob":
+        assert people.laptops.synced(name).state.blocked == both
