@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Attacks on the recovery procedures, played with real commands."""
 
+import os
 import re
 import shutil
 from argparse import Namespace
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+from subprocess import TimeoutExpired
 from typing import Any
 
 import pytest
@@ -29,7 +32,8 @@ from tests.harness import documents
 from tests.harness.agents import code_of, open_agent_factory
 from tests.harness.in_memory_org import SETTINGS
 from tests.harness.keys import key
-from tests.harness.process_org import ProcessOrg
+from tests.harness.operator_cli import DIRECTORY
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.unchecked_log import UncheckedLog
 
 pytestmark = pytest.mark.slow
@@ -236,3 +240,44 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
         arguments: Any = Namespace(code=None, yes=True, json=True)
         assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
         assert len(laptops.link.proposals) == 1
+
+
+def test_a_team_recovers_from_a_coordinator_that_showed_a_block_to_one_administrator(
+    team: ProcessOrg,
+) -> None:
+    directory = team.create_organization().computer(OPERATOR) / DIRECTORY
+    team.stop()
+    before = {file: file.read_bytes() for file in directory.iterdir() if file.is_file()}
+    team.serve()
+    team.run("carol", "key block carol --yes")
+    team.run("alice", "list")
+    exports = [team.carry_log("alice", OPERATOR)]
+    team.stop()
+    for file, content in before.items():
+        file.write_bytes(content)
+    team.serve()
+    team.run("bob", f"request widget@1.0 {team.build('1.0')} --yes")
+    exports.append(team.carry_log("bob", OPERATOR))
+    team.stop()
+
+    proposed = team.run(
+        OPERATOR, f"coordinator restore {' '.join(exports)} --new-log --no-status --json"
+    ).json
+    assert len(proposed["conflicting"]) == 1
+    team.serve()
+    team.run("alice", f"join {proposed['invitations']['alice']} --yes")
+    join = f"join {proposed['invitations']['bob']}"
+    assert team.run("bob", f"{join} --yes", exit_code=3).code == "proposal.unseen_blocks"
+    keyboard, terminal = os.openpty()
+    try:
+        process = team.spawn("bob", join, stdin=terminal)
+        while process.poll() is None:  # The prompt discards whatever was typed before it appeared.
+            os.write(keyboard, b"yes\n")
+            with suppress(TimeoutExpired):
+                process.wait(0.5)
+        assert "The new log blocks keys of carol" in team.finish(process).text
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+    for name in "alice", "bob":
+        assert "--unblock carol" in team.run(name, "policy show").text
