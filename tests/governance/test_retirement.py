@@ -198,7 +198,7 @@ def test_a_later_theft_names_the_right_releases_although_the_log_has_gaps() -> N
     assert review_change(proposal, org.memory, at=org.now).invalidated == ("widget@1", "widget@5")
     review = review_change(org.wish(revoke=names("rita"), since=org.cutoff), org.memory, at=org.now)
     assert review.invalidated == ("widget@5",)
-    assert "up to the revocation of widget 2" in notice_texts(review.consequences)[0]
+    assert "that is the revocation of widget 2" in notice_texts(review.consequences)[0]
 
 
 def test_a_long_list_of_retired_releases_is_summarized(monkeypatch: pytest.MonkeyPatch) -> None:
