@@ -29,8 +29,8 @@ NOTICE_TEMPLATES: Final = {
     "no_revoke_rule": "Releases of {products:products} cannot be revoked, because there is no revoke rule.",
     "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
     "involves no fewer people than a regular release.",
-    "break_glass_by_one_role": "A single role can approve a break-glass release of {products:products}. "
-    "In a team of this size, consider requiring two different roles in the break-glass rule.",
+    "break_glass_by_one_role": "All approvers of a break-glass release of {products:products} can have the "
+    "same role. In a team of this size, consider requiring two different roles in the break-glass rule.",
     "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
     # The kinds of key that a quorum depends on.
     "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "

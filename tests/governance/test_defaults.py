@@ -116,7 +116,7 @@ ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
         (
             "{ engineering = 1, security = 1 }\nrequester_c",
             "{ security = 2 }\nrequester_c",
-            "A single role can approve",
+            "can have the same role",
         ),
         (
             "[root]",
