@@ -85,7 +85,7 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
         case ReleaseState.APPROVED if verdict.break_glass:
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}"
         case ReleaseState.APPROVED if warnings == 1 and main.findings[0].finding == MISSING_FINDINGS:
-            return Severity.WARNING, "is approved, but some signed findings are unavailable on this computer"
+            return Severity.WARNING, f"is approved{bundle}; some signed findings are unavailable here"
         case ReleaseState.APPROVED if warnings:
             return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
         case ReleaseState.APPROVED if main.waivers or main.lifted_entries:

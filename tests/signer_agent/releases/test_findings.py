@@ -130,7 +130,7 @@ def test_findings_that_are_unavailable_are_not_reported_as_accepted_warnings(peo
         people.run(name, "approve widget@1.0 --yes")
     people.link.attachments.clear()
     shown = people.run("dan", "show widget@1.0").text
-    assert "is approved, but some signed findings are unavailable on this computer" in shown
+    assert "its bundle is ready; some signed findings are unavailable here" in shown
     assert "alice approved (findings unavailable)" in shown
     assert "accepted" not in shown
 
