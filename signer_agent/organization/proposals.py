@@ -318,7 +318,9 @@ def _draw_adopted(
     await_confirmations(agent, screen)
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
-    if not all(change.kind in _ADDITIONS and change.weakens for change in review.differences):
+    only_adds = all(change.kind in _ADDITIONS and change.weakens for change in review.differences)
+    # A renewal has no differences, but users need its status file before the old policy expires.
+    if not (review.differences and only_adds):
         viewer = Viewer(
             options=agent.home.option,
             status_file=try_save_status_file(agent),

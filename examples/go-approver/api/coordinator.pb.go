@@ -2347,6 +2347,8 @@ type ReleaseRecord_Request struct {
 	EndedAt *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
 	// Whether the request was ended by a policy change.
 	IsInterrupted bool `protobuf:"varint,18,opt,name=is_interrupted,json=isInterrupted,proto3" json:"is_interrupted,omitempty"`
+	// The requester's reference to a change or incident ticket, which is untrusted text.
+	Ticket        *string `protobuf:"bytes,19,opt,name=ticket,proto3,oneof" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2505,6 +2507,13 @@ func (x *ReleaseRecord_Request) GetIsInterrupted() bool {
 		return x.IsInterrupted
 	}
 	return false
+}
+
+func (x *ReleaseRecord_Request) GetTicket() string {
+	if x != nil && x.Ticket != nil {
+		return *x.Ticket
+	}
+	return ""
 }
 
 // One role whose approval a request requires.
@@ -2878,7 +2887,9 @@ type ReleaseRecord_Event struct {
 	// The codes of the warnings that an approver accepted.
 	AcceptedWarnings []string `protobuf:"bytes,5,rep,name=accepted_warnings,json=acceptedWarnings,proto3" json:"accepted_warnings,omitempty"`
 	// The new deadline, if the event is a deadline extension.
-	NewDeadline   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=new_deadline,json=newDeadline,proto3" json:"new_deadline,omitempty"`
+	NewDeadline *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=new_deadline,json=newDeadline,proto3" json:"new_deadline,omitempty"`
+	// For a request, its ticket reference, which is untrusted text.
+	Ticket        *string `protobuf:"bytes,7,opt,name=ticket,proto3,oneof" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2953,6 +2964,13 @@ func (x *ReleaseRecord_Event) GetNewDeadline() *timestamppb.Timestamp {
 		return x.NewDeadline
 	}
 	return nil
+}
+
+func (x *ReleaseRecord_Event) GetTicket() string {
+	if x != nil && x.Ticket != nil {
+		return *x.Ticket
+	}
+	return ""
 }
 
 // A release artifact or an evidence file.
@@ -3317,7 +3335,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"enrollment\x18\x01 \x01(\v2\x1b.quorumseal_api.v1.EnvelopeR\n" +
 	"enrollment\"$\n" +
 	"\x0eEnrollResponse\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x90\x19\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xe0\x19\n" +
 	"\rReleaseRecord\x12\x18\n" +
 	"\aproduct\x18\x01 \x01(\tR\aproduct\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12/\n" +
@@ -3344,7 +3362,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12%\n" +
 	"\x0ecritical_count\x18\x05 \x01(\rR\rcriticalCount\x12#\n" +
 	"\rwarning_count\x18\x06 \x01(\rR\fwarningCountB\v\n" +
-	"\t_validity\x1a\x92\x06\n" +
+	"\t_validity\x1a\xba\x06\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
@@ -3365,10 +3383,12 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x05roles\x18\x0f \x03(\v2%.quorumseal_api.v1.ReleaseRecord.RoleR\x05roles\x12=\n" +
 	"\frequested_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\vrequestedAt\x125\n" +
 	"\bended_at\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\x12%\n" +
-	"\x0eis_interrupted\x18\x12 \x01(\bR\risInterruptedB\x11\n" +
+	"\x0eis_interrupted\x18\x12 \x01(\bR\risInterrupted\x12\x1b\n" +
+	"\x06ticket\x18\x13 \x01(\tH\x03R\x06ticket\x88\x01\x01B\x11\n" +
 	"\x0f_machine_signerB\t\n" +
 	"\a_reasonB\r\n" +
-	"\v_end_reason\x1a\xae\x01\n" +
+	"\v_end_reasonB\t\n" +
+	"\a_ticket\x1a\xae\x01\n" +
 	"\x04Role\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tthreshold\x18\x02 \x01(\rR\tthreshold\x12G\n" +
@@ -3396,17 +3416,19 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\adetails\x18\x04 \x03(\tR\adetails\x1ap\n" +
 	"\rSharedFinding\x12B\n" +
 	"\afinding\x18\x01 \x01(\v2(.quorumseal_api.v1.ReleaseRecord.FindingR\afinding\x12\x1b\n" +
-	"\tsigned_by\x18\x02 \x03(\tR\bsignedBy\x1a\x94\x02\n" +
+	"\tsigned_by\x18\x02 \x03(\tR\bsignedBy\x1a\xbc\x02\n" +
 	"\x05Event\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1b\n" +
 	"\x06signer\x18\x03 \x01(\tH\x00R\x06signer\x88\x01\x01\x12\x1d\n" +
 	"\acomment\x18\x04 \x01(\tH\x01R\acomment\x88\x01\x01\x12+\n" +
 	"\x11accepted_warnings\x18\x05 \x03(\tR\x10acceptedWarnings\x12=\n" +
-	"\fnew_deadline\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vnewDeadlineB\t\n" +
+	"\fnew_deadline\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vnewDeadline\x12\x1b\n" +
+	"\x06ticket\x18\a \x01(\tH\x02R\x06ticket\x88\x01\x01B\t\n" +
 	"\a_signerB\n" +
 	"\n" +
-	"\b_comment\x1aQ\n" +
+	"\b_commentB\t\n" +
+	"\a_ticket\x1aQ\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x15\n" +

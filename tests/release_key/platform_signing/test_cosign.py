@@ -69,7 +69,7 @@ def test_a_product_has_images_signed_only_in_its_own_repositories(
 def test_no_file_is_signed_whose_signature_would_pass_for_another_kind(
     name: str, signer: str, own: str, other: str
 ) -> None:
-    with open_workshop() as workshop:
+    with open_workshop(QUORUMSEAL_PRODUCT="widget") as workshop:
         workshop.run(f"printf '#!/bin/sh\\necho started >&2\\n' >home/{signer}; chmod +x home/{signer}")
         for start, expected in (own, (0, True)), (other, (1, False)):
             answer = workshop.attempt(f"echo '{start}' >{name}; PATH=$HOME:$PATH signing/sign {name}")

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from quorumseal.cli.main import main as run_command
+from quorumseal.governance.fingerprints import read_fingerprint
 from quorumseal.keys.key_loader import create_key_file
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
@@ -170,7 +171,7 @@ def test_join_explains_both_choices_for_a_hardware_key(
         joined = team.finish(alice).json
     assert "You need both the device and a file" in " ".join(screen.split())
     assert "is not post-quantum" in " ".join(screen.split())
-    assert (joined["key"] != ssh_fingerprint) == is_hybrid
+    assert (joined["key"] != read_fingerprint(ssh_fingerprint)) == is_hybrid
 
 
 def test_an_existing_log_key_gets_a_second_key_that_doctor_checks(team: ProcessOrg) -> None:
