@@ -34,7 +34,7 @@ const DECISION_NOTES = optional({
 const SETTINGS = [
   'accounts', 'agents', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'earlier_releases',
   'holders', 'jobs', 'max_extensions', 'report_within_seconds', 'shipped', 'sources', 'status_url', 'targets', 'turns',
-  'unblocks', 'veto_window_seconds',
+  'blocks', 'unblocks', 'veto_window_seconds',
 ]
 /** An approval causes publication, so the page approves nothing if a target has a field that it does not understand. */
 const TARGETS = optional(listOf({
