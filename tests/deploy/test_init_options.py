@@ -77,7 +77,7 @@ def test_a_repository_on_another_host_gets_a_gitlab_job(team: ProcessOrg) -> Non
     job = "--job git.acme.example/acme/tools/widget=7 --account alice=8 --account bob=9"
     created = team.run(OPERATOR, f"{INIT} {job} --json").json
     (command,) = yaml.safe_load(created["workflows"][".gitlab-ci.yml"])["request"]["script"]
-    assert f'"widget@${{CI_COMMIT_TAG#v}}" dist --as-job "{created["address"]}/' in command
+    assert f'"widget@${{CI_COMMIT_TAG#v}}" dist --ticket "$TICKET" --as-job "{created["address"]}/' in command
     policy = read_toml(team, "policy.toml")
     assert policy["jobs"]["widget"]["issuer"] == "https://git.acme.example"
     assert policy["accounts"] == {"git.acme.example": {"alice": "8", "bob": "9"}}
