@@ -137,7 +137,7 @@ def test_pages_that_take_too_long_or_are_too_many_are_refused(monkeypatch: pytes
 
 
 class FakeClocks:
-    """Replaces the ``time`` module with clocks that advance only when a test works or sleeps."""
+    """Clocks that advance only when a test works or sleeps."""
 
     def __init__(self) -> None:
         self.cpu = self.wall = 0.0
@@ -153,11 +153,9 @@ class FakeClocks:
 
 
 @pytest.mark.parametrize("cost", [0.01, 2.0])
-def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(
-    cost: float, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(cpu_budget, "time", clocks := FakeClocks())
-    budget = cpu_budget.CpuBudget()
+def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(cost: float) -> None:
+    clocks = FakeClocks()
+    budget = cpu_budget.CpuBudget(clocks.thread_time, clocks.monotonic, clocks.sleep)
     clocks.sleep(86_400)  # A quiet day must not buy a longer burst.
     while clocks.cpu < 100:
         budget.wait()

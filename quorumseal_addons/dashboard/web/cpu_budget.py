@@ -6,6 +6,7 @@ requests would not protect agents, because the attacker chooses how expensive ea
 """
 
 import time
+from collections.abc import Callable
 from typing import Final
 
 MAX_CPU_SHARE: Final = 0.1
@@ -17,14 +18,20 @@ MAX_BURST_SECONDS: Final = 3.0
 class CpuBudget:
     """A token bucket for the CPU time of one new thread. Only that thread may call ``wait``."""
 
-    def __init__(self) -> None:
-        self._credit, self._used, self._at = MAX_BURST_SECONDS, 0.0, time.monotonic()
+    def __init__(
+        self,
+        cpu_clock: Callable[[], float] = time.thread_time,
+        wall_clock: Callable[[], float] = time.monotonic,
+        sleep: Callable[[float], None] = time.sleep,
+    ) -> None:
+        self._cpu_clock, self._wall_clock, self._sleep = cpu_clock, wall_clock, sleep
+        self._credit, self._used, self._at = MAX_BURST_SECONDS, 0.0, wall_clock()
 
     def wait(self) -> None:
         """Charge the CPU time used since the previous call, and sleep until any debt is paid off."""
-        used, now = time.thread_time(), time.monotonic()
+        used, now = self._cpu_clock(), self._wall_clock()
         earned = (now - self._at) * MAX_CPU_SHARE
         self._credit = min(MAX_BURST_SECONDS, self._credit + earned - (used - self._used))
         self._used, self._at = used, now
         if self._credit < 0:
-            time.sleep(-self._credit / MAX_CPU_SHARE)
+            self._sleep(-self._credit / MAX_CPU_SHARE)
