@@ -24,14 +24,14 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.version import VERSION
 
 if TYPE_CHECKING:
-    from quorumseal.consumer.verification import verify
+    from quorumseal.verification.verify import verify
 else:
 
     def __getattr__(name):
         """Import ``verify`` on first use, so that importing any other submodule does not load it too."""
         if name != "verify":
             raise AttributeError(f"module 'quorumseal' has no attribute {name!r}")
-        from quorumseal.consumer.verification import verify
+        from quorumseal.verification.verify import verify
 
         return verify
 

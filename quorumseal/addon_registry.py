@@ -60,20 +60,24 @@ class AddOn(Frozen):
 ADD_ONS: Final[dict[str, AddOn]] = {
     "release_key": AddOn(
         commands={
-            "release-key create": Command("create_command", "Create a release key for GPG and other tools"),
-            "release-key sign": Command("sign_command", "Sign an approved release with the release key"),
+            "release-key create": Command(
+                "signer_agent.release_key.create_command", "Create a release key for GPG and other tools"
+            ),
+            "release-key sign": Command(
+                "signer_agent.release_key.sign_command", "Sign an approved release with the release key"
+            ),
             "release-key reshare": Command(
-                "threshold.reshare_command", "Reshare a threshold key to new holders"
+                "signer_agent.release_key.threshold.reshare_command", "Reshare a threshold key to new holders"
             ),
         },
         groups={"release-key": "Sign approved releases for tools such as GPG and cosign"},
-        agent_services=("threshold.holder_service",),
-        coordinator_services=("service",),
+        agent_services=("signer_agent.release_key.threshold.holder_service",),
+        coordinator_services=("coordinator.release_key.service",),
         hooks={
-            "platform signature verifier": "platform_signing.verification",
-            "image signature verifier": "signatures",
-            "release key file verifier": "published_files",
-            "policy receipt checker": "policy_updates",
+            "platform signature verifier": "quorumseal.verification.platform_signed",
+            "image signature verifier": "quorumseal.release_key.signatures",
+            "release key file verifier": "signer_agent.monitor.release_key_files",
+            "policy receipt checker": "coordinator.release_key.policy_updates",
         },
         sidecar_files=(
             *(f"signatures/release-key.{suffix}" for suffix in ("asc", "pem", "ssh")),
@@ -83,46 +87,59 @@ ADD_ONS: Final[dict[str, AddOn]] = {
     ),
     "inspect": AddOn(
         commands={
-            "compare": Command("compare_command", "Compare an artifact with an earlier version", "compared")
+            "compare": Command(
+                "signer_agent.inspection.compare_command",
+                "Compare an artifact with an earlier version",
+                "compared",
+            )
         },
-        inspectors=("inspector",),
+        inspectors=("signer_agent.inspection.inspector",),
         checks=("tests", "vulnerabilities", "provenance"),
-        diff_readers=("diff.worker",),
+        diff_readers=("signer_agent.inspection.diff.worker",),
     ),
-    "notifications": AddOn(coordinator_services=("service",)),
+    "notifications": AddOn(coordinator_services=("coordinator.notifications.service",)),
     "dashboard": AddOn(
         commands={
-            "approval-page": Command("phone.page_command", "Generate the web page for approving on a phone")
+            "approval-page": Command(
+                "signer_agent.organization.approval_page_command",
+                "Generate the web page for approving on a phone",
+            )
         },
-        agent_services=("phone.page_integrity",),
-        coordinator_services=("service",),
-        hooks={"passkey inviter": "phone.invitation"},
+        agent_services=("signer_agent.service.page_integrity",),
+        coordinator_services=("coordinator.dashboard.service",),
+        hooks={"passkey inviter": "coordinator.commands.phone_invitation"},
     ),
     "ci": AddOn(
-        coordinator_services=("oidc_admission",),
-        hooks={"job requester": "as_job", "job checker": "job_request_checks"},
+        coordinator_services=("coordinator.services.oidc_admission",),
+        hooks={
+            "job requester": "signer_agent.requests.as_job",
+            "job checker": "quorumseal.interop.job_request_checks",
+        },
     ),
-    "images": AddOn(image_readers=("lookup_worker",), hooks={"image verifier": "verification"}),
+    "images": AddOn(
+        image_readers=("signer_agent.inspection.image_lookup_worker",),
+        hooks={"image verifier": "quorumseal.verification.images"},
+    ),
     "timestamps": AddOn(
-        coordinator_services=("service",),
-        hooks={"timestamp verifier": "verification"},
+        coordinator_services=("coordinator.services.timestamp_service",),
+        hooks={"timestamp verifier": "quorumseal.verification.timestamps"},
         sidecar_files=("timestamps/commit.json", "timestamps/commit.tsr"),
     ),
-    "exports": AddOn(
-        commands={
-            "export policy": Command("policy_command", "Export a policy for Kyverno, OpenShift, or podman")
-        },
-        groups={"export": "Export policies for other tools"},
-    ),
     "monitor": AddOn(
-        commands={"monitor": Command("command", "Report anything unapproved that registries serve")},
-        agent_services=("service",),
+        commands={
+            "monitor": Command(
+                "signer_agent.monitor.command", "Report anything unapproved that registries serve"
+            )
+        },
+        agent_services=("signer_agent.monitor.service",),
     ),
     "audit": AddOn(
         commands={
-            "audit query": Command("query_command", "Answer an audit question from the log"),
-            "audit check": Command("check_command", "Verify the log or an audit pack, and list exceptions"),
-            "audit export": Command("export_command", "Write an audit pack, or stream log entries"),
+            "audit query": Command("auditor.query_command", "Answer an audit question from the log"),
+            "audit check": Command(
+                "auditor.check_command", "Verify the log or an audit pack, and list exceptions"
+            ),
+            "audit export": Command("auditor.export_command", "Write an audit pack, or stream log entries"),
         },
         groups={"audit": "Verify, query, and export the log"},
     ),
@@ -130,9 +147,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
 
 
 def _full_names(select: Callable[[AddOn], tuple[str, ...]]) -> tuple[str, ...]:
-    return tuple(
-        f"quorumseal_addons.{name}.{module}" for name, add_on in ADD_ONS.items() for module in select(add_on)
-    )
+    return tuple(module for name, add_on in ADD_ONS.items() for module in select(add_on))
 
 
 INSPECTORS: Final = _full_names(lambda add_on: add_on.inspectors)
@@ -141,12 +156,10 @@ DIFF_READERS: Final = _full_names(lambda add_on: add_on.diff_readers)
 IMAGE_READERS: Final = _full_names(lambda add_on: add_on.image_readers)
 AGENT_SERVICES: Final = _full_names(lambda add_on: add_on.agent_services)
 COORDINATOR_SERVICES: Final = _full_names(lambda add_on: add_on.coordinator_services)
-COORDINATOR_TABLES: Final = tuple(sorted(name for name in ADD_ONS if ADD_ONS[name].coordinator_services))
+COORDINATOR_TABLES: Final = ("ci", "dashboard", "notifications", "release_key", "timestamps")
 """The tables that add-ons may have in ``coordinator.toml``. Each table is named after its add-on."""
 HOOK_MODULES: Final = {
-    hook: f"quorumseal_addons.{name}.{module}"
-    for name, add_on in ADD_ONS.items()
-    for hook, module in add_on.hooks.items()
+    hook: module for name, add_on in ADD_ONS.items() for hook, module in add_on.hooks.items()
 }
 SIDECAR_FILES: Final = frozenset(path for add_on in ADD_ONS.values() for path in add_on.sidecar_files)
 SIDECAR_DIRECTORIES: Final = tuple(sorted({path.partition("/")[0] for path in SIDECAR_FILES}))

@@ -16,18 +16,18 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from quorumseal import error_messages as member_messages
-from quorumseal.consumer import error_messages as consumer_messages
 from quorumseal.errors import ExitCode, exit_code_of
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal_addons.timestamps.rfc3161 import _REASONS as TIMESTAMP_REASONS
+from quorumseal.interop.rfc3161 import _REASONS as TIMESTAMP_REASONS
+from quorumseal.messages import errors as member_messages
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.verification import error_messages as consumer_messages
 from scripts.cli_reference import mark_code, wrap
 from scripts.shell_files import EXIT_MEANINGS
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 _DATA_FILE: Final = "scripts/error_reference.toml"
 _DATA: Final = tomllib.loads((ROOT / _DATA_FILE).read_text())
-_SOURCES: Final = ("quorumseal", "quorumseal_addons", "coordinator", "signer_agent", "verifier_go/internal")
+_SOURCES: Final = ("quorumseal", "auditor", "coordinator", "signer_agent", "verifier_go/internal")
 _CODE: Final = r"[a-z_]{2,}\.[a-z][a-z0-9_]+"
 _DYNAMIC_CODES: Final = {
     "f'ceremony.{code}'": [f"ceremony.{reason}" for reason in EndReason if reason is not EndReason.REJECTED],

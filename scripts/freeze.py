@@ -68,7 +68,7 @@ def _create_organization(team: ProcessOrg) -> None:
     with (
         chdir(team.computer(OPERATOR)),
         patch(
-            "coordinator.operator.new_data_dir.create_key_file", lambda to, _: write_test_key(Path(to), "log")
+            "coordinator.commands.new_data_dir.create_key_file", lambda to, _: write_test_key(Path(to), "log")
         ),
         redirect_stdout(io.StringIO()) as answer,
     ):

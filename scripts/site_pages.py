@@ -21,7 +21,7 @@ from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
 
 ROOT: Final = Path(__file__).resolve().parents[1]
-_DASHBOARD: Final = ROOT / "quorumseal_addons/dashboard/static"
+_DASHBOARD: Final = ROOT / "quorumseal/pages/static"
 _SEARCH: Final = tomllib.loads((ROOT / "scripts/site_search.toml").read_text())
 _PICTURES: Final = (".png", ".svg")
 _CODE_OR_LINK: Final = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?![a-z]+:)([^)\s#]+)[^)\s]*\)")

@@ -14,18 +14,18 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import EntryType, read_body, read_entry
 from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.statement_checks import is_logged, read_statement
-from quorumseal.rules.statement_notes import attachments_of, request_notes, require_readable
-from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transfer_files import (
+from quorumseal.replay.statement_checks import is_logged, read_statement
+from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
     SignedItem,
     read_transfer_file,
     write_transfer_file,
 )
-from quorumseal.wire.transport import STATEMENT_SECONDS
+from quorumseal.rpc.transport import STATEMENT_SECONDS
+from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import attachments_of, request_notes, require_readable
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.replica.attachments import stored_digests
 from signer_agent.replica.errors import withheld_error

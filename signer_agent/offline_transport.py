@@ -8,17 +8,17 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.proposal_document import Proposal
-from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transfer_files import (
+from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
     Item,
     SignedItem,
     read_transfer_file,
     write_transfer_file,
 )
-from quorumseal.wire.transport import ArtifactChunk, LogPage, PendingPolicyChanges, PublishedRelease
+from quorumseal.rpc.transport import ArtifactChunk, LogPage, PendingPolicyChanges, PublishedRelease
+from quorumseal.rules.proposal_document import Proposal
+from quorumseal.statements.attachments import Attachment
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class OfflineTransport:

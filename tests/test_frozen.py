@@ -181,13 +181,13 @@ SECRET_FIELDS = [
     ("quorumseal.proofs.signatures.keys:P256PrivateKey", "scalar"),
     ("quorumseal.system.http_client:HttpUrl", "target"),
     ("quorumseal.system.http_client:_Proxy", "login"),
-    ("quorumseal.wire.auth_tokens:AuthToken", "signature"),
-    ("quorumseal.wire.invitations:Invitation", "code"),
-    ("quorumseal_addons.images.credentials:RegistryCredentials", "user"),
-    ("quorumseal_addons.images.credentials:RegistryCredentials", "password"),
-    ("quorumseal_addons.images.credentials:RegistryCredentials", "token"),
-    ("quorumseal_addons.notifications.email_channel:EmailChannel", "login"),
-    ("quorumseal_addons.notifications.webhooks:WebhookChannel", "secrets"),
+    ("quorumseal.rpc.auth_tokens:AuthToken", "signature"),
+    ("quorumseal.rpc.invitations:Invitation", "code"),
+    ("quorumseal.oci.credentials:RegistryCredentials", "user"),
+    ("quorumseal.oci.credentials:RegistryCredentials", "password"),
+    ("quorumseal.oci.credentials:RegistryCredentials", "token"),
+    ("quorumseal.channels.email_channel:EmailChannel", "login"),
+    ("quorumseal.channels.webhooks:WebhookChannel", "secrets"),
 ]
 
 
@@ -207,7 +207,7 @@ def subclasses_of(cls: type[Frozen]) -> set[type[Frozen]]:
 
 @pytest.mark.slow
 def test_every_class_keeps_its_field_order_and_its_hidden_markers() -> None:
-    for package in ("quorumseal", "coordinator", "signer_agent", "quorumseal_addons"):
+    for package in ("quorumseal", "coordinator", "signer_agent", "auditor"):
         for module in pkgutil.walk_packages(import_module(package).__path__, f"{package}."):
             if not module.name.endswith("__main__"):
                 import_module(module.name)

@@ -10,8 +10,8 @@ from typing import Final
 import pytest
 
 from quorumseal.proofs.strict_json.objects import field_specs
-from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.rules.statement_notes import RequestNotes
+from quorumseal.statements.notes import RequestNotes
+from quorumseal.statements.policy_settings import PolicySettings
 from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg, open_process_org
 from tests.verifier_go.programs import PROJECT, run
 

@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[1]
 MAX_CODE_LINES_LOADED = 12_300
 """This budget covers hybrid signatures, artifact downloads, and the targets that an approval publishes to."""
 MAX_COMMANDS = 48
-UNWANTED = {"coordinator", "jwt", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
+UNWANTED = {"coordinator", "jwt", "auditor", "sqlalchemy", "tarfile", "xml", "zipfile"}
 
 
 def count_code_lines(file: Path) -> int:

@@ -19,7 +19,7 @@ import pytest
 import quorumseal
 
 ROOT = Path(__file__).resolve().parents[1]
-PACKAGES = ("quorumseal", "coordinator", "signer_agent", "quorumseal_addons")
+PACKAGES = ("quorumseal", "coordinator", "signer_agent", "auditor")
 LICENSE = "SPDX-License-Identifier: Apache-2.0"
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 

@@ -13,7 +13,6 @@ from typing import Any, Final
 
 import pytest
 
-from quorumseal.consumer.bundle_discovery import check_bundle_name
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import read_file, read_payload
 from quorumseal.kernel.entries import heads_of, read_body
@@ -27,6 +26,7 @@ from quorumseal.proofs.signatures import mldsa44
 from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, Envelope, pre_authentication_encoding
 from quorumseal.proofs.signatures.keys import HybridPrivateKey, MlDsaPrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
+from quorumseal.verification.bundle_discovery import check_bundle_name
 from tests.harness.keys import secret
 
 PROJECT: Final = Path(__file__).parents[1]

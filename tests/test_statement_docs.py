@@ -16,6 +16,7 @@ from typing import Any, Final, TypeVar, get_args
 
 import pytest
 
+from coordinator.release_key.policy_updates import PolicyReceipt
 from quorumseal.frozen import field_annotations
 from quorumseal.kernel.documents import NOTHING, Predicate, Subject, read_payload, read_payload_about
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType, Outcome
@@ -30,13 +31,17 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding, Findings, read_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules import index_keys, policy_settings, statement_notes
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.calendar import BusinessCalendar
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.cosignatures import CosignatureNote, open_cosignature
-from quorumseal.rules.earlier_releases import EarlierReleases
-from quorumseal.rules.log_store import MemoryStore
+from quorumseal.release_key.platform_statement import DerivationStatement
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.cosignatures import CosignatureNote, open_cosignature
+from quorumseal.replay.earlier_releases import EarlierReleases
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.statement_checks import check_statement, read_statement
+from quorumseal.rpc.auth_tokens import AuthToken
+from quorumseal.rpc.invitations import read_invitation
+from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposals import (
     Enrollment,
     Proposal,
@@ -44,13 +49,10 @@ from quorumseal.rules.proposals import (
     check_valid_successor,
     open_enrollment,
 )
-from quorumseal.rules.statement_checks import check_statement, read_statement
-from quorumseal.wire.auth_tokens import AuthToken
-from quorumseal.wire.invitations import read_invitation
-from quorumseal.wire.protobuf_conversion import read_object
-from quorumseal.wire.v1 import coordinator_pb2 as wire
-from quorumseal_addons.release_key.platform_signing.statement import DerivationStatement
-from quorumseal_addons.release_key.policy_updates import PolicyReceipt
+from quorumseal.statements import notes as statement_notes
+from quorumseal.statements import policy_settings
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.calendar import BusinessCalendar
 from tests.harness.keys import key, secret
 
 PROJECT: Final = Path(__file__).parents[1]
@@ -139,7 +141,7 @@ def read_example_policy() -> Policy:
 
 
 def test_the_reference_has_a_section_for_every_signed_type_and_everything_nested_in_it() -> None:
-    for package in ("quorumseal", "quorumseal_addons", "coordinator", "signer_agent"):
+    for package in ("quorumseal", "auditor", "coordinator", "signer_agent"):
         for path in (PROJECT / package).rglob("*.py"):
             if b'TYPE = "https://' in (source := path.read_bytes()) and re.search(
                 rb"Predicate|Statement", source

@@ -12,13 +12,13 @@ from coordinator.membership.store import load_membership
 from coordinator.storage.storage import Storage
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
-from quorumseal.rules import index_keys
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import approved_request, load_ceremony
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, find_backward
 from quorumseal.rules.approval_renewal import find_interrupted
-from quorumseal.rules.ceremony_state import approved_request, load_ceremony
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory, find_backward
-from quorumseal.rules.policy_settings import PolicySettings, settings_of
 from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
 _KEPT_BASELINES: Final = 2
 """The older one becomes the baseline if the newer one is revoked, or if its version is requested again."""

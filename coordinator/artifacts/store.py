@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Protocol
 
 from coordinator.storage.bucket import Bucket
-from quorumseal.wire.transport import ArtifactChunk
+from quorumseal.rpc.transport import ArtifactChunk
 
 
 class ArtifactStore(Protocol):

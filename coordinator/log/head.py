@@ -23,8 +23,8 @@ from quorumseal.proofs.log.merkle import (
     prove_inclusion,
 )
 from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
-from quorumseal.rules.log_state import LogState, read_snapshot, write_snapshot
-from quorumseal.rules.log_store import StoredLog
+from quorumseal.replay.log_state import LogState, read_snapshot, write_snapshot
+from quorumseal.replay.log_store import StoredLog
 
 
 def grow_tree(tree: Frontier, entries: Iterable[bytes]) -> tuple[Frontier, list[bytes]]:

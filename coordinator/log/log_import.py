@@ -17,12 +17,12 @@ from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import LabelCache, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.log_state import LogState, append_entry, start_log
-from quorumseal.rules.log_store import MemoryStore
+from quorumseal.replay.log_state import LogState, append_entry, start_log
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.rpc.transfer_files import Item
+from quorumseal.rpc.transport import LogPage
+from quorumseal.statements.attachments import Attachment
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transfer_files import Item
-from quorumseal.wire.transport import LogPage
 
 _ANOTHER_TRANSFER: Final = 'Ask a member to export the log again with "quorumseal fetch --log FILE".'
 _ENTRIES_PER_WRITE: Final = 200

@@ -14,9 +14,9 @@ from coordinator.storage.storage import Transaction
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.key_blocks import active_votes
-from quorumseal.rules.policy_settings import agent_keys_of
+from quorumseal.replay.key_blocks import active_votes
 from quorumseal.rules.proposals import Enrollment
+from quorumseal.statements.policy_settings import agent_keys_of
 
 _RETENTION: Final = timedelta(days=30)
 """How long an invitation is kept after it expires, so that its holder gets a specific error."""

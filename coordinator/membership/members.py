@@ -10,10 +10,10 @@ from coordinator.membership.store import EnrollmentCredential, MembershipSnapsho
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.proofs.signatures.keys import PublicKey, Scheme
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.policy_settings import agent_keys_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.wire.transport import PendingPolicyChanges
+from quorumseal.statements.policy_settings import agent_keys_of
 
 
 class Caller(Frozen):

@@ -30,14 +30,14 @@ from coordinator.writer.batch import LogKeys
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.bootstrap import draft_first_policy, read_initial_signers
-from quorumseal.governance.report_types import PolicyError
 from quorumseal.kernel.quorum import count_seats
-from quorumseal.policy_text.errors import explain_policy_error
+from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.policy.bootstrap import draft_first_policy, read_initial_signers
+from quorumseal.policy.report_types import PolicyError
 from quorumseal.proofs.signatures.dsse import Envelope, Signature
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,

@@ -17,10 +17,10 @@ from coordinator.storage.storage import Transaction
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.invitations import Invitation, read_addresses
+from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Proposal
-from quorumseal.wire.invitations import Invitation, read_addresses
-from quorumseal.wire.transport import PendingPolicyChanges
 
 
 def store_bootstrap_config(transaction: Transaction, policy_file: str, *, origin: str, log_key: Key) -> None:

@@ -8,10 +8,10 @@ from coordinator.membership.operator_changes import store_bootstrap_config
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.errors import FormatError, UserFacingError
-from quorumseal.governance.bootstrap import preview_first_policy, read_initial_signers
-from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
 from quorumseal.kernel.signers import Key
-from quorumseal.rules.log_state import LogState
+from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers
+from quorumseal.policy.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
+from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import check_size
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote

@@ -9,7 +9,7 @@ from coordinator.membership.operator_changes import read_pending
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import UserFacingError
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
 
 
 def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState | None:

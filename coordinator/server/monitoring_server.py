@@ -38,10 +38,10 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.size_limits import MAX_STATUS_BYTES
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.addresses import host_of
+from quorumseal.statements.size_limits import MAX_STATUS_BYTES
 from quorumseal.system.files import read_bytes, replace_file
-from quorumseal.wire.addresses import host_of
 
 _ADDRESS_FILE: Final = "health-address"
 _MAX_SECONDS: Final = 5

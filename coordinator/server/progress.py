@@ -24,13 +24,13 @@ from coordinator.storage.engines import file_of
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import find_ceremonies, load_ceremony
+from quorumseal.policy.policy_warnings import RENEWAL_NOTICE
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import find_ceremonies, load_ceremony
+from quorumseal.replay.log_state import LogState, find_witnessed_status
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
-from quorumseal.rules.log_state import LogState, find_witnessed_status
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.terminal.times import day_text
 
 LOW_FREE_BYTES: Final = 1 << 30

@@ -27,10 +27,10 @@ from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.rpc.addresses import host_of
 from quorumseal.system.files import replace_file
 from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.addresses import host_of
 
 DEFAULT_PORT: Final = 7443
 LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - nothing binds here

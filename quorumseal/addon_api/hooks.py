@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from datetime import datetime
     from pathlib import Path
 
-    from quorumseal.consumer.trust_context import TrustContext
-    from quorumseal.consumer.verification import VerificationResult, VerifyOptions
     from quorumseal.kernel.ceremony import Ceremony
     from quorumseal.kernel.documents import Subject
     from quorumseal.kernel.policy import Policy
@@ -32,10 +30,12 @@ if TYPE_CHECKING:
     from quorumseal.kernel.verifier import VerifiedRelease
     from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
     from quorumseal.record.finding_types import Finding
-    from quorumseal.rules.log_state import LogState
-    from quorumseal.rules.policy_settings import PolicySettings
+    from quorumseal.replay.log_state import LogState
+    from quorumseal.rpc.invitations import Invitation
+    from quorumseal.statements.policy_settings import PolicySettings
     from quorumseal.terminal.screen import Progress
-    from quorumseal.wire.invitations import Invitation
+    from quorumseal.verification.trust_context import TrustContext
+    from quorumseal.verification.verify import VerificationResult, VerifyOptions
 
 _Module = TypeVar("_Module")
 

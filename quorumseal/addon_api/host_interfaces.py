@@ -14,10 +14,10 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.wire.transfer_files import Item
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.rpc.transfer_files import Item
+from quorumseal.statements.attachments import Attachment
 
 ADD_ON_FAILED: Final = "add_on.failed"
 
@@ -115,7 +115,7 @@ class Service(Protocol[_Host_contra]):
 
 
 class AgentHostProvider(Protocol):
-    """The interface of ``signer_agent.addon_host``, which add-ons use through the two functions below."""
+    """The interface of ``signer_agent.context``, which add-ons use through the two functions below."""
 
     def add_host_options(self, parser: ArgumentParser, /) -> None: ...
 
@@ -124,7 +124,7 @@ class AgentHostProvider(Protocol):
 
 def _load_provider() -> AgentHostProvider:
     # The import is dynamic because neither this library nor an add-on may depend on the agent's package.
-    return import_module("signer_agent.addon_host")
+    return import_module("signer_agent.context")
 
 
 def add_host_options(parser: ArgumentParser) -> None:

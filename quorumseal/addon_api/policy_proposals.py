@@ -8,8 +8,8 @@ from importlib import import_module
 from typing import Protocol
 
 from quorumseal.cli.options import AgentOptions
-from quorumseal.governance.policy_config import PolicyConfig
-from quorumseal.governance.policy_edits import PolicyEditOptions
+from quorumseal.policy.policy_config import PolicyConfig
+from quorumseal.policy.policy_edits import PolicyEditOptions
 
 
 class PolicyProposer(Protocol):

@@ -2,7 +2,7 @@
 """Finds, downloads, and hashes the files of a release, which are called its artifacts.
 
 This code runs on the computer of a requester, an approver, or a user who verifies a release. Transfers to
-and from the coordinator's artifact storage are in ``quorumseal.wire.artifact_transfer``.
+and from the coordinator's artifact storage are in ``quorumseal.rpc.artifact_transfer``.
 
 ``digests`` expands the paths on a command line to files and hashes them. During a review, ``local_copies``
 locates the approver's own copies of the requested artifacts, and ``downloads`` fetches missing ones from the

@@ -6,8 +6,8 @@ the arguments into the module's typed ``Options`` class. If a command or an opti
 ``quorumseal.suggestions`` looks for the intended name. If the command raises an error, ``main`` displays
 the error and returns the corresponding exit code.
 
-The commands themselves are in the packages whose work they expose: ``quorumseal.consumer``,
-``signer_agent``, ``coordinator.operator``, and the add-ons. They share the option groups in ``options`` and
+The commands themselves are in the packages whose work they expose: ``quorumseal.verification``,
+``signer_agent``, ``coordinator.commands``, and the add-ons. They share the option groups in ``options`` and
 ``deadline_option``, and they interact with the user through ``prompts``.
 
 The only command in this package is ``doctor_command``, because it examines both agents and coordinators.

@@ -9,7 +9,6 @@ from importlib import import_module
 from typing import Any, Final, Protocol, TypeVar
 
 from quorumseal.addon_registry import ADD_ONS, Command
-from quorumseal.frozen import replace
 
 _Options = TypeVar("_Options")
 
@@ -32,12 +31,12 @@ class CommandModule(Protocol[_Options]):
         """Run the command and return its exit code. To fail, raise a ``QuorumsealError``."""
 
 
-_CONSUMER: Final = "quorumseal.consumer"
+_CONSUMER: Final = "quorumseal.verification"
 _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANIZATION: Final = "signer_agent.organization"
-_OPERATOR: Final = "coordinator.operator"
+_OPERATOR: Final = "coordinator.commands"
 
 # fmt: off
 _CORE_COMMANDS: Final = {
@@ -92,9 +91,7 @@ _CORE_COMMANDS: Final = {
 # fmt: on
 
 COMMANDS: Final = _CORE_COMMANDS | {
-    name: replace(command, module=f"quorumseal_addons.{package}.{command.module}")
-    for package, add_on in ADD_ONS.items()
-    for name, command in add_on.commands.items()
+    name: command for package, add_on in ADD_ONS.items() for name, command in add_on.commands.items()
 }
 GROUPS: Final = {
     "trust": "Update a trust file",

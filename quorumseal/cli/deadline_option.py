@@ -4,7 +4,7 @@
 from argparse import ArgumentParser, ArgumentTypeError
 
 from quorumseal.errors import FormatError
-from quorumseal.rules.calendar import Duration, read_duration
+from quorumseal.statements.calendar import Duration, read_duration
 
 
 def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:

@@ -49,7 +49,7 @@ _AGENT: Final = _Program(
 )
 _COORDINATOR: Final = _Program(
     "coordinator",
-    "coordinator.operator.doctor_checks",
+    "coordinator.commands.doctor_checks",
     "coordinator.toml",
     "QUORUMSEAL_DATA_DIR",
     "quorumseal-coordinator",

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import ClassVar, Protocol
 
-from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
+from quorumseal.messages.errors import explain_to_member
 from quorumseal.record.severity import Severity
 
 

@@ -13,9 +13,9 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Approval, Decision, Request
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, as_unverified_claim, read_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.statement_notes import DecisionNotes, Report, Unreadable, decision_notes, request_notes
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import DecisionNotes, Report, Unreadable, decision_notes, request_notes
 
 MAX_TEXT_CHARS: Final = 4000
 _MAX_CACHED_BYTES: Final = 8 << 10

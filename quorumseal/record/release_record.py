@@ -14,16 +14,16 @@ from quorumseal.record.request_summary import RequestRecord as RequestRecord
 from quorumseal.record.request_summary import SharedFinding, record_requests
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import TimelineEvent, events_of
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.receipts import people_who_may_publish
 from quorumseal.rules.approval_renewal import is_from_job, is_resumable, who_can_renew
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.pending_approvers import who_could_veto
-from quorumseal.rules.receipts import people_who_may_publish
 from quorumseal.rules.release_validity import Validity, ValidityResult, validity_of
-from quorumseal.rules.statement_notes import Report, Unreadable
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import Report, Unreadable
 
 
 class ReleaseState(StrEnum):

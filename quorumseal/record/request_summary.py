@@ -14,13 +14,13 @@ from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal.record.key_kinds import KeyKind
-from quorumseal.rules.ceremony_state import CeremonyState, EndReason
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
-from quorumseal.rules.policy_settings import EVERYONE
-from quorumseal.rules.statement_notes import find_ticket
 from quorumseal.rules.termination import commit_cutoff, commits_at, find_end_reason
+from quorumseal.statements.notes import find_ticket
+from quorumseal.statements.policy_settings import EVERYONE
 
 
 class NamedDigest(Frozen):

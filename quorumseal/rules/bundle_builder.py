@@ -20,13 +20,13 @@ from quorumseal.kernel.status_file import MAX_RECENT_CEREMONIES, RecentCeremony,
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
-from quorumseal.rules.cosignatures import open_cosignature
-from quorumseal.rules.log_state import LogState, find_witnessed_status, outcomes_of
-from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.policy_lookup import find_first_position, load_policy
-from quorumseal.rules.size_limits import payload_bytes
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.replay.cosignatures import open_cosignature
+from quorumseal.replay.log_state import LogState, find_witnessed_status, outcomes_of
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.policy_lookup import find_first_position, load_policy
+from quorumseal.statements.size_limits import payload_bytes
 
 MAX_RECENT_BYTES: Final = 2 << 20
 """The size limit for unwitnessed ceremonies in a status file. They get less if the file is nearly full."""

@@ -13,9 +13,9 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.tally import MAX_SEATS_IN_SMALL_QUORUM, MIN_NON_PASSKEY_APPROVERS, Tally, count
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.statement_notes import Unreadable
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState
+from quorumseal.statements.notes import Unreadable
 
 
 def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:

@@ -14,7 +14,7 @@ from quorumseal.kernel.policy import Policy, Root
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Signature
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
-from quorumseal.rules.policy_lookup import read_policy, read_root
+from quorumseal.replay.policy_lookup import read_policy, read_root
 
 MAX_ROOT_MEMBERS: Final = MAX_SIGNATURES
 """Each member's signature costs the coordinator and every agent a verification and a quorum calculation."""

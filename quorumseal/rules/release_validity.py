@@ -14,10 +14,10 @@ from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.tally import count
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.log_state import LogState, revocations_of
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.outcome_list import is_covered_by_head, is_listed
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState, revocations_of
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.outcome_list import is_covered_by_head, is_listed
 
 
 class Validity(StrEnum):

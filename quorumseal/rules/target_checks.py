@@ -3,10 +3,10 @@
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.rules.statement_notes import Unreadable
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.statements.notes import Unreadable
+from quorumseal.statements.policy_settings import PolicySettings
 
 
 def check_target_files(request: Request, settings: PolicySettings | Unreadable, history: LogHistory) -> None:

@@ -77,7 +77,7 @@ def check_usable_names(names: Sequence[str]) -> None:
     one could use them to make the agent read or write outside the directory that the user chose.
     """
     if sys.platform == "win32":
-        from quorumseal.rules.file_names import check_names
+        from quorumseal.statements.file_names import check_names
 
         try:
             check_names(names)

@@ -10,10 +10,10 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
-from quorumseal.rules.calendar import Duration, add_duration
-from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.rules.receipts import MAX_REQUEST_AGE, published_targets
-from quorumseal.rules.statement_notes import Unreadable, require_readable
+from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
+from quorumseal.statements.calendar import Duration, add_duration
+from quorumseal.statements.notes import Unreadable, require_readable
+from quorumseal.statements.policy_settings import PolicySettings
 
 _MIN_MARGIN: Final = timedelta(days=7)
 """The minimum time that a request's expiry reserves for each extension, and once more for witnesses."""

@@ -26,7 +26,7 @@ from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import REPORTED, TimelineEvent
-from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.terminal.delivery_text import delivery_summary, describe_delivery
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP

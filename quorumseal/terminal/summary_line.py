@@ -19,9 +19,9 @@ from quorumseal.record.release_record import (
     RequestRecord,
 )
 from quorumseal.record.severity import Severity
-from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.extensions_and_reports import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.delivery import DeliveryState
-from quorumseal.rules.extensions_and_reports import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.release_validity import Validity
 from quorumseal.terminal.formatting import MAX_LISTED_NAMES, count_text, names_text
 from quorumseal.terminal.times import distance_text, time_text

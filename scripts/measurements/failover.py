@@ -38,8 +38,8 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
-from quorumseal.wire.grpc_client import GrpcTransport, connect
+from quorumseal.rpc.grpc_client import GrpcTransport, connect
+from quorumseal.statements.notes import DecisionNotes, RequestNotes
 from scripts.expectations import expect, wait_until
 from scripts.measurements.patroni import PatroniCluster, call, running_patroni
 from signer_agent.agent import Agent

@@ -7,28 +7,28 @@ from typing import Final, TypedDict
 
 from sqlalchemy import func, select
 
-from coordinator.grpc_api.servicer import MAX_MESSAGE_BYTES
+from coordinator.api.servicer import MAX_MESSAGE_BYTES
 from coordinator.log.head import prove
-from coordinator.publication.documents import write_bundle
+from coordinator.publishing.documents import write_bundle
 from coordinator.server.progress import find_expiry_warning
 from coordinator.storage.tables import entries
 from coordinator.storage.transaction import Transaction
-from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, write_file, write_payload
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.root_chain import MAX_ROOTS
 from quorumseal.kernel.status_file import StatusFile
-from quorumseal.policy_text.status_size import find_size_warning
+from quorumseal.messages.status_size import find_size_warning
+from quorumseal.policy.policy_warnings import find_warnings
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_VALUES
-from quorumseal.rules import index_keys
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.transfer_files import MAX_SPLIT_VIEW_LEAVES
 from quorumseal.rules.bundle_builder import make_status
-from quorumseal.rules.ceremony_state import load_ceremony
-from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import MAX_POLICY_BYTES
-from quorumseal.rules.size_limits import MAX_REVOCATION_BYTES_PER_POLICY, MAX_STATUS_BYTES
-from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES
+from quorumseal.statements.size_limits import MAX_REVOCATION_BYTES_PER_POLICY, MAX_STATUS_BYTES
 from signer_agent.replica.download_buffer import MAX_BUFFERED_BYTES, MAX_BUFFERED_ENTRIES, MAX_LOGS
 
 LIMITS: Final = {

@@ -23,15 +23,15 @@ from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import LabelCache, Transaction
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.defaults import suggest_policy_config
-from quorumseal.governance.key_and_release_history import PolicyContext
-from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft
-from quorumseal.governance.proposal_checks import check_change
-from quorumseal.governance.retirement import draft_new_log, select_retired
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import MAX_WITNESSES, Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.policy.defaults import suggest_policy_config
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.proposal_builder import DraftBase, Keyring, draft
+from quorumseal.policy.proposal_checks import check_change
+from quorumseal.policy.retirement import draft_new_log, select_retired
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures import mldsa44
@@ -39,13 +39,13 @@ from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules import index_keys
-from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.replay import index_keys
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal, sign_proposal
-from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
+from quorumseal.statements.attachments import SALT_BYTES, Attachment
+from quorumseal.statements.notes import DecisionNotes, RequestNotes
+from quorumseal.statements.policy_settings import PolicySettings
 from signer_agent.replica.replica import Replica
 from tests.harness.documents import DAY, HOUR, MINUTE, names, request, subject
 from tests.harness.keys import key, secret

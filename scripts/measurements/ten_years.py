@@ -28,16 +28,16 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
+from coordinator.commands.new_data_dir import DataDirOptions, making_directory
 from coordinator.log.head import load_head
-from coordinator.operator.new_data_dir import DataDirOptions, making_directory
 from coordinator.server.settings import DataDirectory, read_settings
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.strict_json.values import digest_of, truncate_to_milliseconds
-from quorumseal.rules.log_state import LogState
-from quorumseal.wire.grpc_client import connect
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.grpc_client import connect
 from scripts.measurements.history_sizes import LIMITS, Sample, take_sample
 from scripts.measurements.simulated_history import (
     ADMINISTRATORS,

@@ -19,19 +19,19 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from quorumseal.frozen import Frozen
+from quorumseal.oci import referrers
+from quorumseal.oci.image import inspect_image
+from quorumseal.oci.reference import read_reference
+from quorumseal.oci.registry import Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.images import referrers
-from quorumseal_addons.images.image import inspect_image
-from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import Repository
-from quorumseal_addons.images.verification import BUNDLE_TYPE
+from quorumseal.verification.images import BUNDLE_TYPE
 from scripts.expectations import wait_until
 from scripts.measurements.standard_tools import FETCH_REGISTRY, TOOLS, Tool
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
-from tests.images.fake_registry import small_registry
-from tests.images.real_registries import real_registry
-from tests.images.small_image import described, small_image
+from tests.oci.fake_registry import small_registry
+from tests.oci.real_registries import real_registry
+from tests.oci.small_image import described, small_image
 
 _RELEASED: Final = "released"
 _EXPORTS: Final = """

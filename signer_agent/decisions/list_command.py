@@ -9,15 +9,15 @@ from typing import Final, NamedTuple
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
-from quorumseal.governance.proposal_review import blocked_signers_of
+from quorumseal.policy.proposal_review import blocked_signers_of
 from quorumseal.record.release_record import PendingAction, ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.rules import index_keys
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import approved_request, newest_releases
 from quorumseal.rules.approval_renewal import find_backlog
-from quorumseal.rules.ceremony_state import approved_request, newest_releases
 from quorumseal.rules.pending_approvers import tally_of
-from quorumseal.rules.policy_settings import products_of
 from quorumseal.rules.proposals import awaited_signers
+from quorumseal.statements.policy_settings import products_of
 from quorumseal.suggestions import did_you_mean
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list

@@ -10,6 +10,6 @@ their signatures with ``policy sign``. Both use ``proposals`` to display and sig
 new key, and ``key block`` makes the coordinator reject a stolen key. The next proposal then lists the new key
 or revokes the blocked key.
 
-This package handles the options, prompts, and screens. ``quorumseal.governance`` drafts and checks policies,
-and ``quorumseal.policy_text`` describes them.
+This package handles the options, prompts, and screens. ``quorumseal.policy`` drafts and checks policies,
+and ``quorumseal.messages`` describes them.
 """

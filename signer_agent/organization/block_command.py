@@ -11,21 +11,21 @@ from collections.abc import Sequence
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.fingerprints import fingerprint, read_fingerprint
-from quorumseal.governance.key_and_release_history import owners_in
-from quorumseal.governance.policy_config import offline_keys_of
-from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
-from quorumseal.policy_text.formatting import format_log_verification_code
+from quorumseal.messages.formatting import format_log_verification_code
+from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.key_and_release_history import owners_in
+from quorumseal.policy.policy_config import offline_keys_of
+from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.policy_lookup import policies_changing
-from quorumseal.rules.statement_notes import KeyBlock
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.policy_lookup import policies_changing
+from quorumseal.rpc.invitations import Invitation, certificate_fingerprint
+from quorumseal.statements.notes import KeyBlock
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization.screens import TRANSFER_HINT, code_as_argument, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send

@@ -6,17 +6,17 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import preview_first_policy
-from quorumseal.governance.key_kinds import describe_touch, warn_of_classical_quorums
-from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
-from quorumseal.governance.policy_edits import PolicyEditOptions
-from quorumseal.governance.policy_warnings import find_warnings
-from quorumseal.governance.proposal_checks import check_expiry
-from quorumseal.governance.proposal_review import review_change
-from quorumseal.policy_text.changes import changes_to_json
-from quorumseal.policy_text.status_size import find_size_warning
-from quorumseal.policy_text.summary import describe_policy
-from quorumseal.policy_text.warning_messages import notice_texts
+from quorumseal.messages.policy_changes import changes_to_json
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.messages.status_size import find_size_warning
+from quorumseal.policy.bootstrap import preview_first_policy
+from quorumseal.policy.key_kinds import describe_touch, warn_of_classical_quorums
+from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions
+from quorumseal.policy.policy_warnings import find_warnings
+from quorumseal.policy.proposal_checks import check_expiry
+from quorumseal.policy.proposal_review import review_change
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote

@@ -11,16 +11,16 @@ from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.fingerprints import read_fingerprint
-from quorumseal.governance.key_and_release_history import PolicyContext
-from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
-from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
-from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
-from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.proposal_checks import check_change
-from quorumseal.governance.retirement import draft_new_log, select_retired
 from quorumseal.platforms.programs import DEFAULT_EDITOR, split_command
+from quorumseal.policy.fingerprints import read_fingerprint
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.policy.proposal_checks import check_change
+from quorumseal.policy.retirement import draft_new_log, select_retired
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file

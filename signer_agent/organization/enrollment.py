@@ -11,12 +11,12 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import create_key_file, read_public_key
+from quorumseal.rpc.invitations import Invitation
+from quorumseal.rpc.transport import COMMAND_SECONDS, CoordinatorTimeBudget
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import Invitation
-from quorumseal.wire.transport import COMMAND_SECONDS, CoordinatorTimeBudget
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrollment
@@ -118,7 +118,7 @@ def own_keys(agent: Agent) -> tuple[Key, ...]:
 
 def _contact_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
     """Return the coordinator's TLS certificate, and whether a new member needs a signing key."""
-    from quorumseal.wire.grpc_client import fetch_certificate, fetch_needs_signing_key
+    from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
 
     certificate = fetch_certificate(invitation.address, invitation.fingerprint)
     return certificate, is_new and fetch_needs_signing_key(invitation, certificate)

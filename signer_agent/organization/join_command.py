@@ -14,17 +14,17 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_edits import PolicyEditOptions
-from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.policy import Action
-from quorumseal.policy_text.formatting import all_of, format_log_verification_code, root_text
+from quorumseal.messages.formatting import all_of, format_log_verification_code, root_text
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.policy_edits import PolicyEditOptions
+from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.invitations import Invitation, read_invitation
+from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.invitations import Invitation, read_invitation
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home

@@ -22,21 +22,22 @@ from typing import Final
 
 from quorumseal.cli.prompts import confirm, is_confirmed
 from quorumseal.errors import UserFacingError
-from quorumseal.governance.fingerprints import digit_groups, without_separators
-from quorumseal.governance.proposal_builder import keyring_of
-from quorumseal.governance.proposal_checks import check_first_policy
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust_file import TrustFile
-from quorumseal.policy_text.formatting import (
+from quorumseal.messages.formatting import (
     expiry_text,
     format_log_verification_code,
     format_verification_code,
 )
+from quorumseal.policy.fingerprints import digit_groups, without_separators
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_checks import check_first_policy
 from quorumseal.record.severity import Severity
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_lookup import all_policies, load_policy
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.policy_lookup import all_policies, load_policy
+from quorumseal.rpc.addresses import is_loopback
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
@@ -50,7 +51,6 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
-from quorumseal.wire.addresses import is_loopback
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.screens import draw_code, draw_policy

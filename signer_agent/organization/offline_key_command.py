@@ -11,10 +11,10 @@ from pathlib import Path
 from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import replace
-from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_file_writer import write_offline_keys
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import read_public_key
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.policy_file_writer import write_offline_keys
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_home_option

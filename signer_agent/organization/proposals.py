@@ -15,13 +15,19 @@ from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.governance.fingerprints import fingerprint, read_fingerprint
-from quorumseal.governance.key_and_release_history import PolicyContext
-from quorumseal.governance.key_kinds import warn_of_classical_signatures
-from quorumseal.governance.policy_config import offline_keys_of
-from quorumseal.governance.policy_edits import assumed_theft_time
-from quorumseal.governance.proposal_builder import keyring_of
-from quorumseal.governance.proposal_review import (
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.key_loader import unlock_key
+from quorumseal.messages.formatting import all_of, awaited_text, expiry_text, root_text
+from quorumseal.messages.policy_changes import changes_to_json
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.key_kinds import warn_of_classical_signatures
+from quorumseal.policy.policy_config import offline_keys_of
+from quorumseal.policy.policy_edits import assumed_theft_time
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_review import (
     ProposalReview,
     missing_signatures,
     new_offline_keys,
@@ -29,24 +35,18 @@ from quorumseal.governance.proposal_review import (
     review_change,
     sponsors_of,
 )
-from quorumseal.governance.retirement import is_retirement
-from quorumseal.kernel.policy import Action
-from quorumseal.kernel.signers import Key
-from quorumseal.keys.key_loader import unlock_key
-from quorumseal.policy_text.changes import changes_to_json
-from quorumseal.policy_text.formatting import all_of, awaited_text, expiry_text, root_text
-from quorumseal.policy_text.warning_messages import notice_texts
+from quorumseal.policy.retirement import is_retirement
 from quorumseal.record.severity import Severity
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.policy_settings import status_url_of
 from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
+from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, status_command
 from quorumseal.terminal.times import time_text
-from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key

@@ -11,8 +11,6 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import (
     add_second_key,
@@ -21,9 +19,11 @@ from quorumseal.keys.key_loader import (
     resolve_source,
     unlock_key,
 )
-from quorumseal.policy_text.formatting import root_text
+from quorumseal.messages.formatting import root_text
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote

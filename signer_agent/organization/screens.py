@@ -6,15 +6,15 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Final
 
-from quorumseal.governance.policy_warnings import find_warnings
-from quorumseal.governance.proposal_review import ProposalReview
 from quorumseal.kernel.policy import Policy, Root
-from quorumseal.policy_text.changes import change_text
-from quorumseal.policy_text.status_size import find_size_warning
-from quorumseal.policy_text.summary import describe_policy, lost_key_text
-from quorumseal.policy_text.warning_messages import notice_texts
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_summary import describe_policy, lost_key_text
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.messages.status_size import find_size_warning
+from quorumseal.policy.policy_warnings import find_warnings
+from quorumseal.policy.proposal_review import ProposalReview
 from quorumseal.record.severity import Severity
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 

@@ -15,17 +15,17 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
-from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, Label, ShippedList, read_shipped
 from quorumseal.kernel.policy import Policy
+from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES, Label, ShippedList, read_shipped
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
-from quorumseal.rules.policy_settings import PolicySettings, require_settings, settings_of
+from quorumseal.rpc.artifact_transfer import download_artifact, upload_artifact
+from quorumseal.statements.policy_settings import PolicySettings, require_settings, settings_of
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.artifact_transfer import download_artifact, upload_artifact
 from signer_agent.agent import Agent
 from signer_agent.organization.screens import draw_marked, open_screen
 from signer_agent.replica.errors import explain

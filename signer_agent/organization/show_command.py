@@ -5,32 +5,32 @@ import sys
 from argparse import ArgumentParser
 
 from quorumseal.cli.options import AgentOptions
-from quorumseal.consumer.trust_context import saved_status_path
 from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.frozen import replace
-from quorumseal.governance.key_and_release_history import find_owners
-from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_warnings import find_warnings
-from quorumseal.governance.proposal_builder import keyring_of
-from quorumseal.governance.proposal_review import missing_signatures
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.trust_file import TrustFile
-from quorumseal.policy_text.formatting import all_of, awaited_text, expiry_text, format_log_verification_code
-from quorumseal.policy_text.status_size import find_size_warning
-from quorumseal.policy_text.summary import list_keys
-from quorumseal.policy_text.warning_messages import notice_texts
+from quorumseal.messages.formatting import all_of, awaited_text, expiry_text, format_log_verification_code
+from quorumseal.messages.policy_summary import list_keys
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.messages.status_size import find_size_warning
+from quorumseal.policy.key_and_release_history import find_owners
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.policy.policy_warnings import find_warnings
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_review import missing_signatures
 from quorumseal.record.severity import Severity
-from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state_machine import MAX_STATUS_AGE
-from quorumseal.rules.statement_notes import require_readable
+from quorumseal.statements.notes import require_readable
+from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.verification.trust_context import saved_status_path
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import trust_text
 from signer_agent.organization.proposals import name_of, open_enrollments

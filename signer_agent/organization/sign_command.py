@@ -6,24 +6,24 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.key_and_release_history import PolicyContext
-from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
-from quorumseal.governance.proposal_checks import (
+from quorumseal.messages.formatting import all_of
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.proposal_checks import (
     changes_only_log,
     check_change,
     check_confirmed_keys,
     check_since,
     check_sponsored,
 )
-from quorumseal.governance.proposal_review import blocked_signers_of, review_change, sponsors_of
-from quorumseal.policy_text.formatting import all_of
+from quorumseal.policy.proposal_review import blocked_signers_of, review_change, sponsors_of
 from quorumseal.record.severity import Severity
+from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization import proposals
 from signer_agent.organization.screens import open_screen

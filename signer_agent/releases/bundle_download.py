@@ -15,12 +15,12 @@ from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.log_state import LogState, find_witnessed_status, revocations_of
-from quorumseal.rules.log_store import LogHistory
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState, find_witnessed_status, revocations_of
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.system.files import replace_file
-from quorumseal.wire.transport import PublishedRelease
 from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 

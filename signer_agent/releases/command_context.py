@@ -13,9 +13,9 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
-from quorumseal.rules.policy_settings import status_url_of
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text

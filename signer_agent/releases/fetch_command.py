@@ -12,11 +12,11 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.bundle_builder import bundle_name
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.image_file_split import images_in
-from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.image_file_split import images_in
+from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.files import check_usable_names, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json

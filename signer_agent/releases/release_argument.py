@@ -13,7 +13,7 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import check_name, check_version
-from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.terminal.formatting import count_text
 
 _SHOWN_DIGITS: Final = 12

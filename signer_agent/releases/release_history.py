@@ -6,17 +6,17 @@ from typing import Final
 
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import (
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import (
     CeremonyState,
     approved_request,
     ceremonies_of,
     find_ceremonies,
     load_ceremony,
 )
-from quorumseal.rules.key_blocks import listed_keys
-from quorumseal.rules.log_store import LogHistory, StoredEntry, find_backward
-from quorumseal.rules.policy_lookup import has_old_index
+from quorumseal.replay.key_blocks import listed_keys
+from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
+from quorumseal.replay.policy_lookup import has_old_index
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.rules.ceremony_state import newest_releases
-from quorumseal.rules.policy_settings import products_of
+from quorumseal.replay.ceremony_state import newest_releases
+from quorumseal.statements.policy_settings import products_of
 from quorumseal.suggestions import did_you_mean
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId

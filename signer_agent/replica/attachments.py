@@ -10,8 +10,8 @@ from contextlib import suppress
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
-from quorumseal.wire.transport import Transport
+from quorumseal.rpc.transport import Transport
+from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, Attachment
 from signer_agent.replica.database import ReplicaDatabase
 from signer_agent.replica.download_buffer import MIN_BYTES_PER_SECOND
 

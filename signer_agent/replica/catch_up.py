@@ -12,9 +12,9 @@ import time
 from collections.abc import Callable
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.rules.policy_lookup import find_first_position
+from quorumseal.replay.policy_lookup import find_first_position
+from quorumseal.rpc.transport import LogPage, LogSource
 from quorumseal.terminal.screen import open_ended_meter
-from quorumseal.wire.transport import LogPage, LogSource
 from signer_agent.replica.download_buffer import MAX_LOGS, MIN_BYTES_PER_SECOND, DownloadBuffer
 from signer_agent.replica.errors import unverifiable_response_error
 from signer_agent.replica.replica import Replica, end_of

@@ -14,10 +14,10 @@ from typing import IO, Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.transport import CoordinatorTimeBudget, LogPage, LogSource
 from quorumseal.terminal.screen import megabyte_meter
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, LogSource
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import timeout_error, unverifiable_response_error
 

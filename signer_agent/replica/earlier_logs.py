@@ -13,7 +13,7 @@ from itertools import islice
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.entries import read_entry
-from quorumseal.wire.transport import FIRST_LOG, LogPage, LogSource, split_into_pages
+from quorumseal.rpc.transport import FIRST_LOG, LogPage, LogSource, split_into_pages
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
 from signer_agent.replica.errors import unverifiable_response_error

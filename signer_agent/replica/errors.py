@@ -4,7 +4,7 @@
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
@@ -22,7 +22,7 @@ def explain(error: QuorumsealError, option: str = "") -> UserFacingError:
     """Convert an error to a ``UserFacingError``, appending ``option`` to any command that it suggests."""
     if isinstance(error, UserFacingError):
         return error
-    from quorumseal.error_messages import explain_to_member
+    from quorumseal.messages.errors import explain_to_member
 
     return explain_to_member(error, option)
 

@@ -23,14 +23,14 @@ from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Req
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.statement_checks import is_logged, read_statement
+from quorumseal.rpc.transport import Transport
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.statement_checks import is_logged, read_statement
-from quorumseal.rules.statement_notes import Receipt, attachments_of
-from quorumseal.wire.transport import Transport
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import Receipt, attachments_of
 from signer_agent.replica.attachments import find_attachments, store_attachments
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
 from signer_agent.replica.replica import Replica

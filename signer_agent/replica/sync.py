@@ -26,11 +26,11 @@ from quorumseal.proofs.log.signed_note import (
     split_note,
 )
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.log_state import LogState, append_entry, start_log
-from quorumseal.rules.log_store import StoredLog
+from quorumseal.replay.log_state import LogState, append_entry, start_log
+from quorumseal.replay.log_store import StoredLog
+from quorumseal.rpc.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
+from quorumseal.rpc.transport import CoordinatorTimeBudget, LogPage, LogSource
 from quorumseal.terminal.screen import count_meter
-from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
-from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, LogSource
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
 from signer_agent.replica.replica import Replica, end_of

@@ -9,8 +9,8 @@ from quorumseal.cli.prompts import confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
-from quorumseal.rules.calendar import Duration
-from quorumseal.rules.statement_notes import Extension
+from quorumseal.statements.calendar import Duration
+from quorumseal.statements.notes import Extension
 from quorumseal.system.request_deadlines import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context

@@ -10,13 +10,13 @@ from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
-from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.rpc.artifact_transfer import upload_artifact
 from quorumseal.rules.delivery import REASONS, Delivery, DeliveryReason, DeliveryState, deliveries_of
-from quorumseal.rules.statement_notes import GoAhead
+from quorumseal.statements.notes import GoAhead
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
-from quorumseal.wire.artifact_transfer import upload_artifact
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument

@@ -4,7 +4,7 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.rules.statement_notes import Reminder
+from quorumseal.statements.notes import Reminder
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, describe_request
 from signer_agent.signing.statements import now, sign_and_send

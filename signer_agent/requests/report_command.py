@@ -6,7 +6,7 @@ from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.kernel.policy import Action
-from quorumseal.rules.statement_notes import Report
+from quorumseal.statements.notes import Report
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, select_by_prefix
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send

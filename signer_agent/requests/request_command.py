@@ -17,12 +17,12 @@ from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
-from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
-from quorumseal.rules.file_names import check_names
-from quorumseal.rules.statement_notes import find_ticket, request_notes, require_readable
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
+from quorumseal.statements.file_names import check_names
+from quorumseal.statements.notes import find_ticket, request_notes, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
-from quorumseal.wire.artifact_transfer import MAX_FILE_BYTES
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.releases.release_history import approved_releases

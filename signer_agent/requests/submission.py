@@ -17,21 +17,21 @@ from quorumseal.errors import FormatError
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.statements import Request
-from quorumseal.policy_text.formatting import quorum_text
+from quorumseal.messages.formatting import quorum_text
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.calendar import Duration
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.rules.image_file_split import files_in, images_in
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.statement_notes import check_ticket, request_notes, require_readable
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.artifact_transfer import upload_release
+from quorumseal.statements.calendar import Duration
+from quorumseal.statements.image_file_split import files_in, images_in
+from quorumseal.statements.notes import check_ticket, request_notes, require_readable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
-from quorumseal.wire.artifact_transfer import upload_release
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId, describe_request

@@ -13,7 +13,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.statements.policy_settings import PolicySettings
 
 
 def review_job(

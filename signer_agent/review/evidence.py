@@ -10,10 +10,10 @@ from typing import Final
 from quorumseal.artifacts.digests import UnhashedFile, find_files
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
+from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
-from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.statement_notes import Unreadable
+from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
+from quorumseal.statements.notes import Unreadable
 from quorumseal.system.files import open_regular_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent

@@ -7,14 +7,14 @@ The registry is queried during every review, because a tag can be moved to a dif
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorumseal.addon_api.image_lookup import ImageDescription, ImageQuery, describe
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.image_file_split import IMAGE_SCHEME, RequestedImage, images_in
+from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
+from signer_agent.inspection.image_lookup import ImageDescription, ImageQuery, describe
 
 _OTHER_IMAGE: Final = "does not match the image in the request"
 

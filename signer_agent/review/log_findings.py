@@ -19,9 +19,9 @@ from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.statement_notes import Unreadable, find_superseded
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import Unreadable, find_superseded
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.untrusted_text import visible
 

@@ -17,24 +17,24 @@ from quorumseal.cli.doctor_results import (
     warning,
 )
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
+from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.platforms.files import find_directory_fix
 from quorumseal.platforms.support import check_unix
-from quorumseal.policy_text.formatting import unconfirmed_texts
-from quorumseal.rules.statement_notes import require_readable
+from quorumseal.policy.policy_warnings import RENEWAL_NOTICE
+from quorumseal.statements.notes import require_readable
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
+from signer_agent.publisher.publisher import own_targets
+from signer_agent.publisher.target_command import search_path
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_witness_name
-from signer_agent.service.publisher import own_targets
-from signer_agent.service.target_command import search_path
 from signer_agent.signing import outdated_release_keys
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Signs a publisher's confirmations, and waits for them. ``quorumseal.rules.confirmations`` explains why."""
+"""Signs a publisher's confirmations, and waits for them. ``quorumseal.replay.confirmations`` explains why."""
 
 import time
 from contextlib import suppress
@@ -7,9 +7,9 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.record.severity import Severity
-from quorumseal.rules.confirmations import MAX_CONFIRMATION_TIME
-from quorumseal.rules.policy_settings import publishers_of
-from quorumseal.rules.statement_notes import PublisherConfirmation, Receipt
+from quorumseal.replay.confirmations import MAX_CONFIRMATION_TIME
+from quorumseal.statements.notes import PublisherConfirmation, Receipt
+from quorumseal.statements.policy_settings import publishers_of
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text
 from signer_agent.agent import Agent

@@ -4,7 +4,7 @@
 from typing import Final
 
 from quorumseal.addon_api.hooks import POLICY_RECEIPT_CHECKER
-from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint
 from signer_agent.agent import Agent
 
 NEXT_STEP: Final = 'Ask the coordinator\'s operator to run "quorumseal doctor", which shows the cause.'

@@ -3,9 +3,9 @@
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Proposal, check_valid_successor, merge_proposals
-from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent
 
 

@@ -18,11 +18,11 @@ from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.attachment_reader import MAX_TEXT_CHARS
+from quorumseal.replay.earlier_releases import has_gap_since
+from quorumseal.replay.log_state import LogState
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.earlier_releases import has_gap_since
-from quorumseal.rules.log_state import LogState
 from quorumseal.rules.version_conflicts import QUARTER
+from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent
 

@@ -11,13 +11,13 @@ import pytest
 
 from quorumseal.addon_registry import INSPECTORS
 from quorumseal.frozen import replace
+from quorumseal.interop.oidc_token import JobRequestParams
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.policy_settings import SourceRepository
-from quorumseal.rules.statement_notes import TOKEN_FILE, Evidence, RequestNotes
+from quorumseal.statements.notes import TOKEN_FILE, Evidence, RequestNotes
+from quorumseal.statements.policy_settings import SourceRepository
 from quorumseal.terminal.screen import Screen
-from quorumseal_addons.ci.oidc_token import JobRequestParams
 from signer_agent.service.auto_approval import AutoApprover
 from signer_agent.signing.statements import attach
 from tests.harness.agents import open_agent_factory
@@ -26,9 +26,9 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rul
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, SETTINGS
 from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
 from tests.harness.web import page, serving
-from tests.inspect.test_provenance import DIGEST as ATTESTED_DIGEST
-from tests.inspect.test_provenance import GITHUB as ATTESTATION
-from tests.inspect.test_provenance import SOURCE as ATTESTED_SOURCE
+from tests.signer_agent.inspection.test_provenance import DIGEST as ATTESTED_DIGEST
+from tests.signer_agent.inspection.test_provenance import GITHUB as ATTESTATION
+from tests.signer_agent.inspection.test_provenance import SOURCE as ATTESTED_SOURCE
 
 REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
 ASK = JobRequestParams(

@@ -12,7 +12,7 @@ import pytest
 
 from tests.ci.harness.runner import ROOT, read_yaml, run_shell
 from tests.harness.web import QuietHandler, http_server
-from tests.inspect.archives import entry, tgz
+from tests.signer_agent.inspection.archives import entry, tgz
 
 pytestmark = [
     pytest.mark.slow,

@@ -12,24 +12,24 @@ from typing import Any
 import grpc
 import pytest
 
-from coordinator.publication.bundle_writer import BundleWriter
-from coordinator.server.addon_host import CoordinatorHost
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.services import oidc_admission
+from coordinator.services.context import CoordinatorHost
+from coordinator.services.oidc_admission import JobResumer
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.interop.oidc_token import JobRequestParams
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.rpc.auth_tokens import AUTH_HEADER
+from quorumseal.rpc.grpc_client import start_for_job
+from quorumseal.rpc.invitations import certificate_fingerprint
+from quorumseal.rpc.protobuf_conversion import SERVICE
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.approval_renewal import find_predecessors
-from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
-from quorumseal.rules.policy_settings import Target
-from quorumseal.rules.statement_notes import require_readable
-from quorumseal.wire.auth_tokens import AUTH_HEADER
-from quorumseal.wire.grpc_client import start_for_job
-from quorumseal.wire.invitations import certificate_fingerprint
-from quorumseal.wire.protobuf_conversion import SERVICE
-from quorumseal.wire.v1 import coordinator_pb2 as wire
-from quorumseal_addons.ci import oidc_admission
-from quorumseal_addons.ci.oidc_admission import JobResumer
-from quorumseal_addons.ci.oidc_token import JobRequestParams
+from quorumseal.statements.notes import require_readable
+from quorumseal.statements.policy_settings import Target
 from tests.harness.documents import GOOD, HOUR, rejection, subject
 from tests.harness.grpc_org import METHODS, TLS, GrpcOrg, call_raw_rpc, error_of, now
 from tests.harness.in_memory_org import ROLES, SETTINGS, first_proposal
@@ -235,7 +235,7 @@ def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: 
     change_policy(entrance)
     resumer = JobResumer(entrance.host, secret("ci"))
     with monkeypatch.context() as patch:
-        patch.setattr("quorumseal_addons.ci.job_request_checks.fetch_keys", fail)
+        patch.setattr("quorumseal.interop.job_request_checks.fetch_keys", fail)
         assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
     assert len(entrance.served.state.open_ceremonies) == 1

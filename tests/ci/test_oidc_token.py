@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.interop.oidc_token import JobRequestParams, VerifiedTagPush, check_token, fetch_keys
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.rules.policy_settings import CiAccount
-from quorumseal_addons.ci.oidc_token import JobRequestParams, VerifiedTagPush, check_token, fetch_keys
+from quorumseal.statements.policy_settings import CiAccount
 from tests.harness.oidc_issuer import (
     ACCOUNT,
     COMMIT,

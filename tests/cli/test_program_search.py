@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.images.fake_registry import small_registry
+from tests.oci.fake_registry import small_registry
 
 pytestmark = pytest.mark.slow
 

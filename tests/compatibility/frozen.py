@@ -15,7 +15,7 @@ from typing import Final
 from coordinator.process.server_certificate import make_self_signed
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, MlDsaPrivateKey
-from quorumseal.wire.invitations import SERVER_NAME
+from quorumseal.rpc.invitations import SERVER_NAME
 from tests.harness.operator_cli import mark_database_as_unmoved
 from tests.harness.process_org import OPERATOR, ProcessOrg
 

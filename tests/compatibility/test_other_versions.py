@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.main import main
-from quorumseal.error_messages import explain_to_member
+from quorumseal.messages.errors import explain_to_member
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
 from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
@@ -57,7 +57,7 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
     with GrpcOrg(str(tmp_path / "database")) as served:
         for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
             assert call_raw_rpc(served, "GetPolicy", b"", (*token_of("dan"), *said))
-        monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
+        monkeypatch.setattr("coordinator.api.callers.MIN_MAJOR_VERSION", 2)
         assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "caller.version"
         error = error_of(served.link("dan").read_log, None, 0)
         told = explain_to_member(
@@ -65,7 +65,7 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
         )  # Any coordinator can send this error, so it must not offer a command.
         assert told.next_step == "Install the latest version from the same source as this one."
         assert not told.command
-        monkeypatch.setattr("quorumseal.wire.rpc_failover.VERSION", "2.0.0")
+        monkeypatch.setattr("quorumseal.rpc.rpc_failover.VERSION", "2.0.0")
         assert served.link("dan").read_log(None, 0).entries
 
 

@@ -11,7 +11,7 @@ import pytest
 import quorumseal
 from quorumseal.cli.main import main
 from quorumseal.errors import ExitCode, exit_code_of
-from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from tests.compatibility.frozen import FROZEN, soon_after
 
 ROOT = Path(__file__).parents[2]

@@ -31,7 +31,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
 from coordinator.server.settings import DataDirectory, change_setting, read_settings
-from quorumseal.rules.size_limits import MIB, STATUS_WARNING_BYTES
+from quorumseal.statements.size_limits import MIB, STATUS_WARNING_BYTES
 from tests.deploy.test_alerts import ALERTS, ROOT
 from tests.harness.database_org import eventually
 from tests.harness.fake_clock import skip_time

@@ -70,7 +70,7 @@ def test_alerts_and_dashboard_read_metrics_that_the_reference_names() -> None:
 def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> None:
     copied = {name for line in re.findall(r"(?m)^COPY ([^-].*) \S+$", CONTAINERFILE) for name in line.split()}
     allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".dockerignore").read_text())
-    assert {"quorumseal", "coordinator", "signer_agent", "quorumseal_addons"} <= copied
+    assert {"quorumseal", "coordinator", "signer_agent", "auditor"} <= copied
     assert all((ROOT / source).exists() and source.partition("/")[0] in allowed for source in copied)
     assert "--require-hashes" in CONTAINERFILE
     assert "\nUSER 10001:" in CONTAINERFILE

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal_addons.inspect.evidence.format_detection import parse_json_report
-from quorumseal_addons.inspect.evidence.json_reader import JsonNode
 from scripts.releasing.archives import pack
 from scripts.releasing.components import list_python_packages, write_components
 from scripts.releasing.image import choose_base
+from signer_agent.inspection.evidence.format_detection import parse_json_report
+from signer_agent.inspection.evidence.json_reader import JsonNode
 from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -19,7 +19,7 @@ from tests.deploy.harness import Deployment, needs_caddy
 from tests.harness.database_org import eventually
 from tests.harness.oidc_issuer import issuing
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
-from tests.registries.harness import build_sdist, build_wheel, run_program, running_pypiserver
+from tests.signer_agent.publisher.harness import build_sdist, build_wheel, run_program, running_pypiserver
 
 TUTORIAL: Final = (Path(__file__).resolve().parents[2] / "docs/tutorials/publish-from-ci.md").read_text()
 COMMANDS: Final[list[str]] = re.findall(r"(?m)^\$ (.*)", TUTORIAL.replace("\\\n", ""))

@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import quorumseal
-from quorumseal.consumer.verification import VerificationResult
 from quorumseal.kernel.trust_file import TrustFile, read_trust
+from quorumseal.verification.verify import VerificationResult
 from signer_agent.home.home import _ADD_ON_TABLES, _SETTING_KEYS, AgentHome, TargetCommands
 from tests.docs.guide import DOCS
 
 PROJECT = DOCS.parent
-PACKAGES = ("quorumseal", "quorumseal_addons", "signer_agent")
+PACKAGES = ("quorumseal", "auditor", "signer_agent")
 FINDING_HELPERS = {"critical", "warning", "claim", "fact", "describe", "_critical", "_warning"}
 SEVERITY = re.compile(r"Critical|Warning|Unknown|Verified|Claim|Information|That of")
 
@@ -84,9 +84,9 @@ def codes_in_source() -> set[str]:
         for text in texts
         if re.search(r"finding_types|inspect\.findings|^class Finding", text, re.MULTILINE)
     ]
-    npm = (PROJECT / "quorumseal_addons/inspect/installers/npm.py").read_text()
+    npm = (PROJECT / "signer_agent/inspection/installers/npm.py").read_text()
     constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"$', "\n".join([*texts, npm])))
-    page = (PROJECT / "quorumseal_addons/dashboard/phone/page/findings.js").read_text()
+    page = (PROJECT / "quorumseal/pages/phone/findings.js").read_text()
     codes = set(re.findall(r"makeFinding\('([a-z-]+)'", page))
     for expression in (found for text in texts for found in code_expressions(ast.parse(text))):
         source = ast.unparse(expression)

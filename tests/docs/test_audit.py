@@ -9,7 +9,7 @@ import tarfile
 
 import pytest
 
-from quorumseal_addons.audit.queries.catalog import QUERIES, SAMPLE, SIGNED
+from auditor.queries.catalog import QUERIES, SAMPLE, SIGNED
 from tests.docs.guide import DOCS, Guide
 from tests.harness.process_org import OPERATOR, ProcessOrg
 

@@ -14,7 +14,7 @@ from scripts.error_reference import collect_entries
         ("coordinator/a.py", 'require(False, "key.new")', r"key.new \(coordinator/a.py\) has no entry"),
         ("signer_agent/a.py", 'CODE = "novel.problem"', "novel.problem .* is in no section"),
         ("verifier_go/internal/a.go", 'newError("key.new")', "key.new .* has no entry"),
-        ("quorumseal_addons/a.js", "show('key.new')", "key.new .* has no entry"),
+        ("auditor/a.js", "show('key.new')", "key.new .* has no entry"),
         ("quorumseal/a.py", 'QuorumsealError("key." + problem)', "list the codes in _DYNAMIC_CODES"),
         ("quorumseal/a.py", 'code = f"key.{problem}"', "list the codes in _DYNAMIC_CODES"),
         ("quorumseal/a.py", "", "policy.expired is no longer in the source. Remove it."),

@@ -10,15 +10,15 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from quorumseal.wire.invitations import Invitation
-from quorumseal_addons.dashboard.settings import read_dashboard_settings
+from coordinator.dashboard.settings import read_dashboard_settings
+from quorumseal.rpc.invitations import Invitation
+from tests.coordinator.notifications.harness import mail_receiver, web_receiver
 from tests.docs.guide import DOCS, Guide, check_output
 from tests.harness.authenticators import PAGE
 from tests.harness.cluster import is_listening
 from tests.harness.database_org import eventually
 from tests.harness.grpc_org import enrollment_of
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
-from tests.notifications.harness import mail_receiver, web_receiver
 from tests.timestamps.authorities import RealAuthority, openssl_needed
 
 pytestmark = pytest.mark.slow

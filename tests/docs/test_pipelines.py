@@ -11,8 +11,8 @@ from tests.docs.guide import Guide
 from tests.harness.database_org import eventually
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, ProcessOrg
-from tests.monitor.live_harness import change_policy, release, shell
-from tests.registries.harness import (
+from tests.signer_agent.monitor.live_harness import change_policy, release, shell
+from tests.signer_agent.publisher.harness import (
     build_sdist,
     build_tarball,
     build_wheel,

@@ -18,7 +18,7 @@ from tests.fuzz.target import Target, load_target, name_of, read_corpus, write_c
 
 MAX_INPUT_SECONDS: Final = 5
 """The CPU time limit for one input, including the coverage overhead. libFuzzer's timeout handles hangs."""
-MEASURED: Final = ["quorumseal", "quorumseal_addons", "coordinator", "signer_agent"]
+MEASURED: Final = ["quorumseal", "auditor", "coordinator", "signer_agent"]
 _LIMITS: Final = ("-max_len=32768", "-len_control=0", "-mutate_depth=2", "-timeout=120")
 _VALUE: Final = re.compile(rb'"[^"\n]*"(?!:)|<[^<>\n]*>|(?<=[:,\[ ])[\w/.-]+|\[[^][\n]*]|\{[^{}\n]*}')
 _MEMBER: Final = re.compile(rb'"[\w-]+":(?:"[^"\n]*"|<[^<>\n]*>|\w+|\[[^][\n]*]|\{[^{}\n]*}),')

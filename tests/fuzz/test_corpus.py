@@ -4,12 +4,12 @@
 import pytest
 
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal_addons.inspect.formats import tar_archive
+from signer_agent.inspection.formats import tar_archive
 from tests.fuzz.attacker import CompromiseLevel, honest_drafts
 from tests.fuzz.target import CORPUS, NAMES, FalseAcceptanceError, load_target, name_of, read_corpus
 from tests.fuzz.targets import phone
 from tests.fuzz.targets.verifier import judge
-from tests.inspect.archives import entry
+from tests.signer_agent.inspection.archives import entry
 
 REFUSED = {
     "release,hold,status,policy,status": "release.held",

@@ -9,18 +9,16 @@ from pathlib import Path
 from typing import Any
 
 from quorumseal.errors import CoordinatorError, QuorumsealError
-from quorumseal.governance.key_and_release_history import PolicyContext
-from quorumseal.governance.retirement import draft_new_log
 from quorumseal.keys.key_files import write_key_file
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.retirement import draft_new_log
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKey
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.log_state import append_entry, start_log
-from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.proposals import Proposal, sign_proposal
-from quorumseal.wire.artifact_transfer import CHUNK_BYTES
-from quorumseal.wire.transport import (
+from quorumseal.replay.log_state import append_entry, start_log
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
+from quorumseal.rpc.transport import (
     FIRST_LOG,
     ArtifactChunk,
     LogPage,
@@ -28,6 +26,8 @@ from quorumseal.wire.transport import (
     PublishedRelease,
     Transport,
 )
+from quorumseal.rules.proposals import Proposal, sign_proposal
+from quorumseal.statements.attachments import Attachment
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
 from tests.harness.documents import HOUR

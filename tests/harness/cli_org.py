@@ -16,8 +16,8 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
-from quorumseal.wire.transport import PublishedRelease
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
+from quorumseal.rpc.transport import PublishedRelease
 from tests.harness.agents import AgentFactory, FakeTransport
 from tests.harness.documents import ARTIFACT, GOOD
 from tests.harness.in_memory_org import InMemoryOrg
@@ -78,7 +78,7 @@ class CliOrg:
         directory.mkdir()
         self.build(GOOD)
         patch.chdir(directory)
-        patch.setattr("quorumseal.wire.grpc_client.connect", lambda *_, **__: self.link)
+        patch.setattr("quorumseal.rpc.grpc_client.connect", lambda *_, **__: self.link)
 
     @property
     def org(self) -> InMemoryOrg:

@@ -17,8 +17,8 @@ from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Statement
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.proposals import Proposal
-from quorumseal.wire.transport import LogPage
 from tests.harness.in_memory_org import InMemoryOrg, first_proposal
 from tests.harness.keys import secret
 

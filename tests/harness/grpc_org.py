@@ -14,16 +14,16 @@ from typing import Any, Self
 import grpc
 import pytest
 
+from coordinator.api.api_server import ApiServer
+from coordinator.api.service_calls import CallHandler, JobAdmission
 from coordinator.artifacts.service import ArtifactService, ArtifactSettings
-from coordinator.grpc_api.api_server import ApiServer
 from coordinator.membership.operator_changes import invite
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.process.server_certificate import make_self_signed
-from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
-from quorumseal.addon_api.rpc import CallHandler, JobAdmission
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
@@ -33,17 +33,17 @@ from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.log_state import LogState
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
+from quorumseal.rpc.errors import ERROR_TRAILER
+from quorumseal.rpc.grpc_client import connect
+from quorumseal.rpc.invitations import SERVER_NAME, Invitation, certificate_fingerprint
+from quorumseal.rpc.protobuf_conversion import SERVICE
+from quorumseal.rpc.transport import Transport
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposals import Enrollment, Proposal
-from quorumseal.rules.statement_notes import KeyBlock, RequestNotes
-from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
-from quorumseal.wire.errors import ERROR_TRAILER
-from quorumseal.wire.grpc_client import connect
-from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint
-from quorumseal.wire.protobuf_conversion import SERVICE
-from quorumseal.wire.transport import Transport
-from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal.statements.notes import KeyBlock, RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.in_memory_org import ROLES, first_proposal, proposal_of
 from tests.harness.keys import owner, secret

@@ -26,16 +26,16 @@ from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.replay.log_state import LogState, append_entry, outcomes_of
+from quorumseal.replay.log_store import MemoryStore
 from quorumseal.rules.approval_renewal import draft_resumed_request
 from quorumseal.rules.bundle_builder import make_bundle, make_status
-from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
-from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.log_state import LogState, append_entry, outcomes_of
-from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_settings import AgentKey, PolicySettings
 from quorumseal.rules.proposals import Proposal, build_signed_policy, sign_proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
-from quorumseal.rules.statement_notes import KeyBlock, RequestNotes, require_readable
+from quorumseal.statements.notes import KeyBlock, RequestNotes, require_readable
+from quorumseal.statements.policy_settings import AgentKey, PolicySettings
 from tests.harness.documents import (
     DAY,
     MINUTE,

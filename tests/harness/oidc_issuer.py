@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey, generate_private_key
 from cryptography.hazmat.primitives.hashes import SHA256
 
-from quorumseal.rules.policy_settings import CiAccount, PolicySettings, TrustedCiJob
+from quorumseal.statements.policy_settings import CiAccount, PolicySettings, TrustedCiJob
 from tests.harness.web import page, serving
 
 COMMIT = "1f0c" * 10

@@ -11,8 +11,8 @@ from coordinator.server.settings import CoordinatorSettings, DataDirectory, read
 from coordinator.storage.engines import Engines
 from coordinator.storage.restore_detection import remember_location
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.wire.transfer_files import Item, write_transfer_file
-from quorumseal.wire.transport import LogPage
+from quorumseal.rpc.transfer_files import Item, write_transfer_file
+from quorumseal.rpc.transport import LogPage
 from tests.harness.agents import write_key
 from tests.harness.consumer_dir import run
 from tests.harness.documents import DAY

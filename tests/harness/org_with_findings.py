@@ -7,9 +7,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.record.severity import Severity
-from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.statements.attachments import SALT_BYTES, Attachment
+from quorumseal.statements.notes import DecisionNotes, RequestNotes
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 

@@ -4,8 +4,8 @@
 from typing import Any, Final
 
 from quorumseal.frozen import replace
-from quorumseal.rules.policy_settings import PUBLISHERS, AgentKey, Target
-from quorumseal.rules.statement_notes import PublisherConfirmation
+from quorumseal.statements.notes import PublisherConfirmation
+from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey, Target
 from tests.harness.documents import ARTIFACT, signer
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 from tests.harness.keys import key

@@ -33,27 +33,27 @@ from tests.mutation.worker import Outcome, Result, Worker, start_worker
 PROJECT: Final = Path(__file__).parents[2]
 PACKAGES: Final = (
     "quorumseal/rules/",
-    "quorumseal/governance/",
+    "quorumseal/policy/",
     "signer_agent/review/",
-    "coordinator/grpc_api/",
+    "coordinator/api/",
     "coordinator/membership/",
     "coordinator/writer/",
 )
 TESTS: Final = (
     "tests/rules",
-    "tests/governance",
-    "tests/coordinator/grpc_api",
+    "tests/policy",
+    "tests/coordinator/api",
     "tests/coordinator/membership",
     "tests/coordinator/writer",
     "tests/coordinator/log",
     "tests/signer_agent/releases",
     "tests/signer_agent/organization",
     "tests/compatibility/test_other_versions.py",
-    "tests/addon_api/test_rpc.py",
+    "tests/coordinator/api/test_service_calls.py",
     "tests/ci/test_job_request_checks.py",
     "tests/ci/test_oidc_admission.py",
-    "tests/images/test_requests.py",
-    "tests/inspect/test_review.py",
+    "tests/oci/test_requests.py",
+    "tests/signer_agent/inspection/test_review.py",
 )
 """The tests that are close to those packages. Adding others takes time, and can only raise the score."""
 MIN_CAUGHT_SHARE: Final = 0.95

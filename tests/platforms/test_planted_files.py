@@ -11,8 +11,8 @@ import pytest
 from quorumseal.cli import main
 from quorumseal.errors import UnsupportedLibraryError, UserFacingError
 from quorumseal.keys import key_loader, ssh_agent
-from quorumseal.wire.grpc_client import GrpcTransport
-from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal.rpc.grpc_client import GrpcTransport
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from signer_agent.review.evidence import save_evidence
 
 SHORTCUTS = ["a.pdf.lnk", "a.URL", "a.scf", "a.library-ms", "a.searchConnector-ms", "d/Desktop.ini"]

@@ -13,7 +13,7 @@ from quorumseal.cli.main import main
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.platforms.programs import split_command
 from quorumseal.platforms.windows_quoting import quote_for_windows
-from quorumseal.rules.file_names import check_names
+from quorumseal.statements.file_names import check_names
 from quorumseal.system.files import check_usable_names
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 

@@ -13,8 +13,8 @@ from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, digests_to_read
 from quorumseal.record.request_summary import RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.statement_notes import DecisionNotes, Evidence, Extension, Reminder, Report
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import DecisionNotes, Evidence, Extension, Reminder, Report
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, ROLES, witnessed_log
 from tests.harness.keys import key, owner

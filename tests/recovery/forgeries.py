@@ -8,9 +8,9 @@ from pathlib import Path
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.statement_notes import KeyBlock, attachments_of
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.statements.notes import KeyBlock, attachments_of
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.signing.statements import now, sign_draft

@@ -19,7 +19,7 @@ import pytest
 
 from coordinator.server.coordinator import running
 from coordinator.server.settings import DataDirectory, read_settings
-from quorumseal.wire import grpc_client
+from quorumseal.rpc import grpc_client
 from tests.harness.consumer_dir import run
 from tests.harness.process_org import CommandResult, free_address
 

@@ -13,16 +13,17 @@ from typing import Any, Final
 
 import pytest
 
-from coordinator.grpc_api import callers
+from coordinator.api import callers
 from coordinator.log import rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
-from quorumseal.governance import policy_edits
-from quorumseal.governance.key_and_release_history import CommitTimes
-from quorumseal.rules import approval_renewal, index_keys, log_state
-from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
-from quorumseal.rules.key_blocks import listed_keys
-from quorumseal.rules.log_store import StoredEntry
+from quorumseal.policy import policy_edits
+from quorumseal.policy.key_and_release_history import CommitTimes
+from quorumseal.replay import index_keys, log_state
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.replay.key_blocks import listed_keys
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.rules import approval_renewal
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from signer_agent.home.home import AgentHome

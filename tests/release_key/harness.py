@@ -9,10 +9,10 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.rules.policy_lookup import load_policy
-from quorumseal_addons.release_key.signatures import files_of, messages_of
-from quorumseal_addons.release_key.signing_host import create_host_state, handle_sign_request
-from quorumseal_addons.release_key.signing_protocol import SignRequest
+from quorumseal.release_key.signatures import files_of, messages_of
+from quorumseal.release_key.signing_protocol import SignRequest
+from quorumseal.replay.policy_lookup import load_policy
+from signer_agent.release_key.signing_host import create_host_state, handle_sign_request
 from tests.harness.documents import START, names, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import key, secret

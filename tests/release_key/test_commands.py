@@ -15,12 +15,12 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
-from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
-from quorumseal_addons.release_key.signing_protocol import SignRequest
-from quorumseal_addons.release_key.signing_protocol import SignResponse as Signed
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.release_key.signing_protocol import SignRequest
+from quorumseal.release_key.signing_protocol import SignResponse as Signed
 from tests.harness.documents import MINUTE
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg

@@ -25,11 +25,11 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.keys.key_loader import create_key_file
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal_addons.release_key.platform_signing import archive, signing, unpacker
-from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
-from quorumseal_addons.release_key.platform_signing.statement import write_statement
-from quorumseal_addons.release_key.signing_host import create_host_state, open_sign_request
-from quorumseal_addons.release_key.signing_protocol import SignRequest
+from quorumseal.release_key.platform_statement import write_statement
+from quorumseal.release_key.signing_protocol import SignRequest
+from signer_agent.release_key.platform_signing import archive, signing, unpacker
+from signer_agent.release_key.platform_signing.signing import sign_platform_files
+from signer_agent.release_key.signing_host import create_host_state, open_sign_request
 from tests.harness.documents import MINUTE, names, need, revoked_keys, signer, subject
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
@@ -268,7 +268,7 @@ def test_no_signer_starts_for_an_approved_name_with_a_command_in_it(
 ) -> None:
     evil = ("x%(touch pwned).rpm", b"rpm")
     with monkeypatch.context() as careless:  # an honest coordinator would not take the request
-        careless.setattr("quorumseal.rules.file_names._FORBIDDEN", frozenset())
+        careless.setattr("quorumseal.statements.file_names._FORBIDDEN", frozenset())
         given = site.pack(site.release(artifacts=(subject(*evil),)), [evil])
     assert site.refuse(given).code == "request.name_character"
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from coordinator.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.rules.policy_lookup import load_policy
-from quorumseal_addons.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
-from quorumseal_addons.release_key.signing_host import STATE_FILE_NAME, adopt_policy
+from quorumseal.replay.policy_lookup import load_policy
+from signer_agent.release_key.signing_host import STATE_FILE_NAME, adopt_policy
 from tests.harness.documents import signer
 from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg

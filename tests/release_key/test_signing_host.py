@@ -13,10 +13,10 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
+from quorumseal.release_key.signatures import RELEASED_FILES, RELEASED_IMAGE, messages_of
+from quorumseal.release_key.signing_protocol import SignRequest
 from quorumseal.rules.bundle_verification import verify_whole_release
-from quorumseal_addons.release_key.signatures import RELEASED_FILES, RELEASED_IMAGE, messages_of
-from quorumseal_addons.release_key.signing_host import create_host_state, read_host_state
-from quorumseal_addons.release_key.signing_protocol import SignRequest
+from signer_agent.release_key.signing_host import create_host_state, read_host_state
 from tests.harness.documents import MINUTE, need, revoked_keys, subject
 from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg

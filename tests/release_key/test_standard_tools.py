@@ -13,8 +13,8 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal_addons.release_key.create_command import COMPARE_FILES, verify_commands
-from quorumseal_addons.release_key.signatures import public_files
+from quorumseal.release_key.signatures import public_files
+from signer_agent.release_key.create_command import COMPARE_FILES, verify_commands
 from tests.harness.documents import GOOD, MINUTE, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret

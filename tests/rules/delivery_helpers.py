@@ -6,10 +6,10 @@ from typing import Any, Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
+from quorumseal.replay.log_state import revocations_of
 from quorumseal.rules.delivery import Delivery, deliveries_of
-from quorumseal.rules.log_state import revocations_of
-from quorumseal.rules.policy_settings import AgentKey, Target
-from quorumseal.rules.statement_notes import DeliveryOutcome, GoAhead, Receipt
+from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt
+from quorumseal.statements.policy_settings import AgentKey, Target
 from tests.harness.documents import ARTIFACT, signer
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 from tests.harness.keys import key

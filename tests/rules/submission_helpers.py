@@ -11,8 +11,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.statement_checks import read_statement
 from tests.harness.documents import approval, rejection, sign
 from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg
 from tests.harness.keys import key

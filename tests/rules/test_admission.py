@@ -7,10 +7,10 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Statement
+from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules import admission
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.statement_notes import Evidence, RequestNotes
+from quorumseal.statements.notes import Evidence, RequestNotes
 from tests.harness.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.keys import key

@@ -11,11 +11,11 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.log_state import read_snapshot, write_snapshot
 from quorumseal.rules.approval_renewal import find_backlog, find_interrupted, first_requested_at
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.rules.log_state import read_snapshot, write_snapshot
-from quorumseal.rules.policy_settings import SourceRepository
-from quorumseal.rules.statement_notes import Extension, RequestNotes
+from quorumseal.statements.notes import Extension, RequestNotes
+from quorumseal.statements.policy_settings import SourceRepository
 from tests.harness.documents import DAY, rejection, signer, subject
 from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key

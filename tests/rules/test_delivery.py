@@ -8,8 +8,8 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, is_latest
-from quorumseal.rules.policy_settings import Target
-from quorumseal.rules.statement_notes import GoAhead
+from quorumseal.statements.notes import GoAhead
+from quorumseal.statements.policy_settings import Target
 from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, names, revoked_keys, sign, signer, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log

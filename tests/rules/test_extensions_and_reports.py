@@ -3,8 +3,8 @@
 
 import pytest
 
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.statement_notes import Extension, Reminder, Report
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.statements.notes import Extension, Reminder, Report
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import FOREIGN, OK, TICK

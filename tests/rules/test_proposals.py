@@ -8,9 +8,8 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_settings import AgentKey
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.log_store import MemoryStore
 from quorumseal.rules.proposals import (
     Enrollment,
     awaited_signers,
@@ -21,6 +20,7 @@ from quorumseal.rules.proposals import (
     sign_proposal,
 )
 from quorumseal.rules.state_machine import CoordinatorStateMachine
+from quorumseal.statements.policy_settings import AgentKey
 from tests.harness.documents import START, need, revoked_keys, sign, signer
 from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg, first_proposal, witnessed_log
 from tests.harness.keys import key, key_ids, secret

@@ -6,13 +6,13 @@ from random import Random
 
 import pytest
 
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import find_ceremonies
-from quorumseal.rules.log_state import read_snapshot, revocations_of, write_snapshot
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import find_ceremonies
+from quorumseal.replay.log_state import read_snapshot, revocations_of, write_snapshot
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.state_machine import next_timer_at
-from quorumseal.rules.statement_notes import Extension
 from quorumseal.rules.termination import find_end_reason
+from quorumseal.statements.notes import Extension
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import OK

@@ -10,11 +10,11 @@ from quorumseal.frozen import replace
 from quorumseal.kernel import tally
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.cosignatures import CosignatureTracker
-from quorumseal.rules.log_store import MemoryStore, StoredEntry
+from quorumseal.replay.cosignatures import CosignatureTracker
+from quorumseal.replay.log_store import MemoryStore, StoredEntry
+from quorumseal.replay.statement_checks import is_logged
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
-from quorumseal.rules.statement_checks import is_logged
-from quorumseal.rules.statement_notes import Reminder
+from quorumseal.statements.notes import Reminder
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, sign
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.kernel.results import TICK, answer

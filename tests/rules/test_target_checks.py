@@ -7,9 +7,9 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.rules.approval_renewal import find_backlog
-from quorumseal.rules.policy_settings import Target, has_readable_settings, published_images
-from quorumseal.rules.statement_notes import DecisionNotes, Extension, RequestNotes, Unreadable
 from quorumseal.rules.target_checks import check_target_files
+from quorumseal.statements.notes import DecisionNotes, Extension, RequestNotes, Unreadable
+from quorumseal.statements.policy_settings import Target, has_readable_settings, published_images
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.publishers import PYPI, with_targets

@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
-from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.pending_approvers import invited_approvers, who_could_veto
 from quorumseal.rules.state_machine import next_timer_at
-from quorumseal.rules.statement_notes import RequestNotes
 from quorumseal.rules.termination import find_end_reason
+from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, need, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.kernel.results import OK, TICK

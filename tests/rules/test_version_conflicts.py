@@ -4,8 +4,8 @@
 import pytest
 
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.statement_notes import Report
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.statements.notes import Report
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.kernel.results import FOREIGN, OK

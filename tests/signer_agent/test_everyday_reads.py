@@ -8,18 +8,18 @@ from typing import Any, Final
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.policy import RevokedKey
-from quorumseal.rules.log_store import StoredEntry
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import awaited_signers
-from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.organization.proposals import name_of
 from signer_agent.replica.replica import Replica
-from tests.governance.harness import enrollment
 from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, sign
 from tests.harness.keys import key
+from tests.policy.harness import enrollment
 
 FULL_SCREEN: Final = 25
 """Enough releases to fill every screen that shows a fixed number of the newest releases."""

@@ -8,10 +8,10 @@ have not stolen. They also tamper with status files, and offer their own root to
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from quorumseal.consumer.trust_update_command import update_trust
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
+from quorumseal.verification.trust_update_command import update_trust
 from tests.harness.documents import request
 from tests.simulation.consumers import THIEVES, VerificationAttempt
 from tests.simulation.hybrid_keys import Forger, HybridLog, KeyMix, Substitute

@@ -13,11 +13,11 @@ from typing import Final
 
 import pytest
 
-from quorumseal.consumer import trust_update_command
 from quorumseal.frozen import Frozen
 from quorumseal.kernel import log_proofs, root_chain, status_file, verifier
 from quorumseal.proofs.log import cosignature
 from quorumseal.proofs.signatures.dsse import Signature
+from quorumseal.verification import trust_update_command
 
 
 class PlantedBug(Frozen, kw_only=False):

@@ -13,12 +13,12 @@ import pytest
 from coordinator.server.settings import in_directory, read_settings
 from quorumseal.addon_registry import COORDINATOR_TABLES
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.report_types import PolicyError
-from quorumseal.policy_text.errors import explain_policy_error
+from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.policy.report_types import PolicyError
 from quorumseal.system.settings import require_known_tables
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.edit_command import read_policy_file
-from tests.governance.harness import FILE as POLICY
+from tests.policy.harness import FILE as POLICY
 
 COORDINATOR = """organization = "acme"
 listen = "127.0.0.1:7443"

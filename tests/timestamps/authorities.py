@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorumseal.frozen import Frozen, Hidden
-from quorumseal_addons.timestamps import der
+from quorumseal.interop import der
 from tests.harness.web import QuietHandler, http_server
 
 openssl_needed = pytest.mark.skipif(

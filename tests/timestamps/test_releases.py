@@ -11,18 +11,18 @@ from pathlib import Path
 import pytest
 
 import quorumseal
-import quorumseal_addons.timestamps
-from coordinator.publication.bundle_writer import BundleWriter
-from coordinator.server.addon_host import CoordinatorHost
+import quorumseal.interop
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.services.context import CoordinatorHost
+from coordinator.services.timestamps import TimestampAuthority, make_files
 from quorumseal.addon_api.host_interfaces import start_services
 from quorumseal.errors import UserFacingError
+from quorumseal.interop import der
+from quorumseal.interop.rfc3161 import write_request
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.system.http_client import parse_http_url
-from quorumseal_addons.timestamps import der
-from quorumseal_addons.timestamps.delivery import TimestampAuthority, make_files
-from quorumseal_addons.timestamps.rfc3161 import write_request
 from tests.harness.consumer_dir import ConsumerDir
 from tests.harness.database_org import eventually
 from tests.harness.documents import ARTIFACT
@@ -45,7 +45,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         settings.write_text(f'[timestamps]\nurl = "{url}"\nroot = "root.pem"')
         bundle_writer.start()
         host = CoordinatorHost(served.writer, bundle_writer, settings)
-        (service,) = start_services(["quorumseal_addons.timestamps.service"], host, stop)
+        (service,) = start_services(["coordinator.services.timestamp_service"], host, stop)
         asked = served.approve(served.submit_request())
         served.witness()
         eventually(bundle_writer.obstacles)
@@ -109,8 +109,8 @@ def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_the
 
 def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     here, line = ConsumerDir(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
-    monkeypatch.delattr(quorumseal_addons.timestamps, "rfc3161")
-    monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.rfc3161", None)
+    monkeypatch.delattr(quorumseal.interop, "rfc3161")
+    monkeypatch.setitem(sys.modules, "quorumseal.interop.rfc3161", None)
     assert here.answer(line) == (2, "usage.install")
     monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", {})
     assert here.answer(line) == (2, "usage.install")

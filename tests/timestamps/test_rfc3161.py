@@ -12,8 +12,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal_addons.timestamps import der
-from quorumseal_addons.timestamps.rfc3161 import (
+from quorumseal.interop import der
+from quorumseal.interop.rfc3161 import (
     MAX_RESPONSE_BYTES,
     load_root,
     open_timestamp_response,

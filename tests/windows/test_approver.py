@@ -19,8 +19,8 @@ import pytest
 
 from quorumseal.cli.command_table import COMMANDS
 from tests.harness.process_org import MAX_COMMAND_SECONDS, OPERATOR
-from tests.inspect.releases import junit, package
 from tests.keys.ssh import make_key, run, running_agent
+from tests.signer_agent.inspection.releases import junit, package
 from tests.windows.wine import GUEST, MixedOrg, Wine, agent_pipe, windows_path
 
 pytestmark = pytest.mark.slow

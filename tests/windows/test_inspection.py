@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.addon_api.diff_display import DiffFormat, DiffParams, render_diff_in_worker
-from quorumseal.addon_api.inspector_runner import Baseline, InspectionInput, inspect
 from quorumseal.frozen import replace
+from signer_agent.inspection.diff_display import DiffFormat, DiffParams, render_diff_in_worker
+from signer_agent.inspection.inspector_runner import Baseline, InspectionInput, inspect
 from tests.harness.documents import START
-from tests.inspect.archives import deb, entry, tar, tgz, zipped
-from tests.inspect.releases import junit, package
-from tests.inspect.samples import local, sample
+from tests.signer_agent.inspection.archives import deb, entry, tar, tgz, zipped
+from tests.signer_agent.inspection.releases import junit, package
+from tests.signer_agent.inspection.samples import local, sample
 from tests.windows.wine import Wine
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
@@ -22,7 +22,7 @@ PRELUDE = """
 import json, os, sys, time
 from functools import partial
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal_addons.inspect.sandbox import run_sandboxed
+from signer_agent.inspection.sandbox import run_sandboxed
 
 def sandboxed(code, *, seconds=120):
     work = partial(eval, f"exec({code!r}, names := {{}}) or str(names.get('answer', 'finished')).encode()")
@@ -61,8 +61,8 @@ def make_release(directory: Path) -> InspectionInput:
 
 def test_the_findings_are_the_same_as_on_linux(wine: Wine, tmp_path: Path) -> None:
     script = """
-from quorumseal.addon_api.inspector_runner import InspectionInput
-from quorumseal_addons.inspect.inspector import examine
+from signer_agent.inspection.inspector_runner import InspectionInput
+from signer_agent.inspection.inspector import examine
 print(json.dumps(examine(InspectionInput.read(FieldReader(json.load(sys.stdin))), seconds=900).to_json()))
 """
     release = make_release(tmp_path)
@@ -73,7 +73,7 @@ print(json.dumps(examine(InspectionInput.read(FieldReader(json.load(sys.stdin)))
 
 def test_the_diff_is_the_same_as_on_linux(wine: Wine, tmp_path: Path) -> None:
     script = """
-from quorumseal.addon_api.diff_display import DiffParams, render_diff_in_worker
+from signer_agent.inspection.diff_display import DiffParams, render_diff_in_worker
 print(json.dumps(render_diff_in_worker(DiffParams.read(FieldReader(json.load(sys.stdin))))))
 """
     release = make_release(tmp_path)
@@ -124,7 +124,7 @@ with contextlib.suppress(OSError):
 @pytest.mark.parametrize("function", ["SetInformationJobObject", "AssignProcessToJobObject"])
 def test_nothing_is_read_if_the_limits_cannot_be_set(wine: Wine, tmp_path: Path, function: str) -> None:
     script = f"""
-from quorumseal.addon_api.inspector_runner import InspectionInput, inspect
+from signer_agent.inspection.inspector_runner import InspectionInput, inspect
 from quorumseal.errors import UserFacingError
 from quorumseal.platforms import windows_job
 windows_job._kernel.{function} = lambda *_: 0

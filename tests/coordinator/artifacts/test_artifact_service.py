@@ -18,13 +18,13 @@ from coordinator.artifacts.store import DirectoryStore
 from coordinator.membership.membership import MAX_PROPOSALS_PER_CALLER
 from coordinator.process.limits import MIB
 from quorumseal.frozen import replace
-from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.ceremony_state import load_ceremony
-from quorumseal.rules.statement_notes import RequestNotes
-from quorumseal.wire.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, download_artifact, upload_artifact
-from quorumseal.wire.transport import ArtifactChunk
-from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, download_artifact, upload_artifact
+from quorumseal.rpc.transport import ArtifactChunk
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.statements.notes import RequestNotes
 from tests.harness.agents import code_of
 from tests.harness.documents import DAY, rejection, request, sign, subject
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of

@@ -7,8 +7,8 @@ from hashlib import sha256
 import pytest
 
 from coordinator.artifacts.retention import ApprovedFiles, find_unapproved
-from quorumseal.rules import index_keys
-from quorumseal.rules.log_store import StoredEntry
+from quorumseal.replay import index_keys
+from quorumseal.replay.log_store import StoredEntry
 from tests.harness.documents import DAY, GOOD, subject
 from tests.harness.in_memory_org import InMemoryOrg
 

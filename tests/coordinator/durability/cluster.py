@@ -12,9 +12,9 @@ from coordinator.server.settings import DataDirectory, change_setting
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.statement_notes import RequestNotes
-from quorumseal.wire.grpc_client import connect
-from quorumseal.wire.transport import Transport
+from quorumseal.rpc.grpc_client import connect
+from quorumseal.rpc.transport import Transport
+from quorumseal.statements.notes import RequestNotes
 from signer_agent.agent import Agent
 from tests.harness.agents import AgentFactory, code_of
 from tests.harness.database_org import eventually

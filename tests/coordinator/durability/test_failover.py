@@ -13,7 +13,7 @@ from sqlalchemy import make_url
 
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.process.clock import LogClock
-from coordinator.publication.documents import StatusSigner
+from coordinator.publishing.documents import StatusSigner
 from coordinator.server.coordinator import running
 from coordinator.storage.postgresql import WRITER_LOCK
 from coordinator.storage.storage import Storage

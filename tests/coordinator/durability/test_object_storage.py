@@ -18,15 +18,15 @@ from uuid import uuid4
 
 import pytest
 
-from coordinator.publication.bundle_writer import BundleWriter
-from coordinator.publication.publish_bucket import PublishBucket
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.publishing.publish_bucket import PublishBucket
 from coordinator.server.coordinator import running
 from coordinator.storage.bucket import Bucket, BucketSettings
 from quorumseal.addon_registry import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.cosignature import cosign
-from quorumseal.rules.statement_notes import RequestNotes
-from quorumseal.wire.artifact_transfer import CHUNK_BYTES, download_artifact, upload_artifact
+from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, download_artifact, upload_artifact
+from quorumseal.statements.notes import RequestNotes
 from tests.coordinator.artifacts.test_artifact_service import LARGE, ask, cancel, download, upload
 from tests.coordinator.durability.cluster import CoordinatorCluster, is_acknowledged
 from tests.coordinator.server.test_coordinator import get

@@ -11,9 +11,9 @@ from coordinator.log.head import load_head
 from coordinator.log.log_import import import_log, organization_in
 from coordinator.storage.storage import Storage
 from quorumseal.frozen import replace
-from quorumseal.rules.attachments import Attachment
-from quorumseal.wire.transfer_files import Item
-from quorumseal.wire.transport import LogPage
+from quorumseal.rpc.transfer_files import Item
+from quorumseal.rpc.transport import LogPage
+from quorumseal.statements.attachments import Attachment
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 

@@ -12,7 +12,7 @@ from coordinator.log.rollback_detector import find_rollback
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
-from quorumseal.wire.transport import LogPage
+from quorumseal.rpc.transport import LogPage
 from tests.harness.database_org import DatabaseOrg, eventually, refuses
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import witnessed_log

@@ -8,9 +8,9 @@ import pytest
 from coordinator.membership.operator_changes import withdraw
 from coordinator.membership.store import INVITATION_LIFETIME
 from quorumseal.frozen import replace
-from quorumseal.rules.policy_settings import AgentKey
+from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
 from quorumseal.rules.proposals import open_enrollment
-from quorumseal.wire.grpc_client import fetch_certificate, fetch_needs_signing_key
+from quorumseal.statements.policy_settings import AgentKey
 from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, signer
 from tests.harness.grpc_org import TLS, GrpcOrg, enrollment_of, error_of, now

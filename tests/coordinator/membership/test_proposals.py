@@ -16,14 +16,14 @@ from coordinator.membership.membership import (
 from coordinator.membership.operator_changes import put_drafted, store_bootstrap_config
 from coordinator.membership.store import StoredProposal, load_membership, put
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import suggest_policy_file
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Outcome, heads_of, read_body, read_entry
 from quorumseal.kernel.witness_checks import PolicyEntryBody
+from quorumseal.policy.bootstrap import suggest_policy_file
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rpc.transport import Transport
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
-from quorumseal.rules.size_limits import MAX_STATUS_BYTES_FOR_POLICY, RELEASE_BYTES
-from quorumseal.wire.transport import Transport
+from quorumseal.statements.size_limits import MAX_STATUS_BYTES_FOR_POLICY, RELEASE_BYTES
 from tests.harness.documents import DAY, signer
 from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import ROOT, first_proposal, proposal_of, witnessed_log

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.operator.run_command import notify_systemd
+from coordinator.commands.run_command import notify_systemd
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.coordinator import Coordinator, running
 from coordinator.server.monitoring_server import fetch_health

@@ -12,8 +12,8 @@ import pytest
 from coordinator.server.coordinator import running
 from coordinator.server.progress import ProgressMonitor
 from quorumseal.frozen import replace
-from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from tests.coordinator.server.test_coordinator import get
 from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, MINUTE

@@ -15,8 +15,8 @@ from coordinator.storage.errors import WriteConflictError
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.log_store import MemoryStore, StoredEntry
+from quorumseal.replay.log_store import MemoryStore, StoredEntry
+from quorumseal.statements.attachments import Attachment
 
 AT = datetime(2027, 3, 1, tzinfo=UTC)
 TEXT = Attachment.of(b"why", salt=bytes(16))

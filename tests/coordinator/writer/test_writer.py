@@ -12,7 +12,7 @@ import pytest
 from coordinator.writer.writer import Batch
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.attachments import Attachment
+from quorumseal.statements.attachments import Attachment
 from tests.harness.database_org import DatabaseOrg, eventually, refuses
 from tests.harness.documents import DAY, sign
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log

@@ -22,13 +22,13 @@ from functools import partial
 from tempfile import TemporaryFile
 from typing import Final
 
-from quorumseal_addons.inspect.contents.changes import find_changes
-from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
-from quorumseal_addons.inspect.contents.inventory_storage import read_inventory_bytes, write_inventory
-from quorumseal_addons.inspect.formats.artifact import read_artifact
-from quorumseal_addons.inspect.formats.decompression import load_zstd
+from signer_agent.inspection.contents.changes import find_changes
+from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
+from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
+from signer_agent.inspection.formats.artifact import read_artifact
+from signer_agent.inspection.formats.decompression import load_zstd
 from tests.fuzz.target import Target, check_honest
-from tests.inspect.archives import deb, entry, image, tar, with_checksum, zipped
+from tests.signer_agent.inspection.archives import deb, entry, image, tar, with_checksum, zipped
 
 _SECONDS: Final = 2
 _NEXT: Final = b"\n----\n"

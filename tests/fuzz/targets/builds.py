@@ -12,16 +12,16 @@ from xml.etree import ElementTree
 
 from quorumseal.artifacts.local_copies import is_manifest
 from quorumseal.record.finding_types import write_findings
-from quorumseal_addons.inspect.evidence.checks import find_claims
-from quorumseal_addons.inspect.evidence.files import read_file
-from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError
-from quorumseal_addons.inspect.evidence.provenance import ProvenanceError, verify_provenance
-from quorumseal_addons.inspect.evidence.report_model import EvidenceFile
+from signer_agent.inspection.evidence.checks import find_claims
+from signer_agent.inspection.evidence.files import read_file
+from signer_agent.inspection.evidence.json_reader import UnreadableEvidenceError
+from signer_agent.inspection.evidence.provenance import ProvenanceError, verify_provenance
+from signer_agent.inspection.evidence.report_model import EvidenceFile
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.inspect import test_reports as reports
-from tests.inspect.samples import sample
+from tests.signer_agent.inspection import test_reports as reports
+from tests.signer_agent.inspection.samples import sample
 
-_ATTESTATION: Final = Path(__file__).parents[2] / "inspect/attestations/github.json"
+_ATTESTATION: Final = Path(__file__).parents[2] / "signer_agent/inspection/attestations/github.json"
 
 
 def read_evidence(data: bytes) -> None:

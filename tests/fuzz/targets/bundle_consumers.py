@@ -10,21 +10,21 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 from unittest.mock import Mock, patch
 
-from quorumseal.consumer.trust_context import load_trust_context, read_trust_file
-from quorumseal.consumer.verification import VerifyOptions
+from auditor.log_verification.context import AuditContext, Period
+from auditor.log_verification.replay import Replay
+from auditor.log_verification.split_views import compare_document
+from auditor.log_verification.temporary_store import open_temporary_store
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.audit.log_verification.context import AuditContext, Period
-from quorumseal_addons.audit.log_verification.replay import Replay
-from quorumseal_addons.audit.log_verification.split_views import compare_document
-from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
-from quorumseal_addons.images import verification
-from quorumseal_addons.release_key import signing_host
-from quorumseal_addons.release_key.signing_protocol import SignRequest
-from tests.audit.harness import AuditHarness
+from quorumseal.release_key.signing_protocol import SignRequest
+from quorumseal.verification import images as verification
+from quorumseal.verification.trust_context import load_trust_context, read_trust_file
+from quorumseal.verification.verify import VerifyOptions
+from signer_agent.release_key import signing_host
+from tests.auditor.harness import AuditHarness
 from tests.fuzz.attacker import Attacker, CompromiseLevel, honest_drafts, seal
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 from tests.fuzz.targets.verifier import AT, _honest_root, statuses_in, trust_in

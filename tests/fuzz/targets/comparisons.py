@@ -11,11 +11,11 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal_addons.inspect.contents import sandboxed_reader
-from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.contents import sandboxed_reader
+from signer_agent.inspection.diff.packages import DiffBuilder, Package
 from tests.fuzz.target import Target, check_honest
 from tests.fuzz.targets.archives import _NEXT, _PACKAGES, _WRAPPINGS, _files
-from tests.inspect.archives import entry, image, tar
+from tests.signer_agent.inspection.archives import entry, image, tar
 
 _OTHER: Final = b"\n====\n"
 _MAX_BYTES: Final = 4000

@@ -25,43 +25,43 @@ from urllib.parse import unquote
 
 from google.protobuf.json_format import Parse, ParseError
 
+from coordinator.api.callers import Authenticator, ConcurrencySlot
+from coordinator.api.dispatch import CallDispatcher
+from coordinator.api.servicer import CoordinatorServicer
 from coordinator.artifacts.service import ArtifactService, ArtifactSettings
-from coordinator.grpc_api.callers import Authenticator, ConcurrencySlot
-from coordinator.grpc_api.dispatch import CallDispatcher
-from coordinator.grpc_api.servicer import CoordinatorServicer
+from coordinator.dashboard.app import make_app
+from coordinator.dashboard.settings import DashboardSettings
 from coordinator.log.log_import import import_log
 from coordinator.membership.membership import Membership, run_maintenance
 from coordinator.membership.store import EnrollmentCredential, put
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
-from coordinator.publication.bundle_writer import BundleWriter
-from coordinator.server.addon_host import CoordinatorHost
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.release_key.key_manager import ThresholdKeyManager
+from coordinator.services.context import CoordinatorHost
+from coordinator.services.oidc_admission import OidcAdmission
+from coordinator.services.passkey_links import link_token
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
-from quorumseal.addon_api.passkey_links import link_token
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
+from quorumseal.interop.oidc_token import JobRequestParams
 from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.rules.statement_notes import KeyBlock
-from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
-from quorumseal.wire.v1 import coordinator_pb2 as wire
-from quorumseal_addons.ci.oidc_admission import OidcAdmission
-from quorumseal_addons.ci.oidc_token import JobRequestParams
-from quorumseal_addons.dashboard.settings import DashboardSettings
-from quorumseal_addons.dashboard.web.app import make_app
-from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
-from tests.audit.harness import AuditHarness
+from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.statements.notes import KeyBlock
+from tests.auditor.harness import AuditHarness
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest
-from tests.governance.harness import enrollment
 from tests.harness.documents import DAY, approval, subject
 from tests.harness.in_memory_org import ROLES, SETTINGS
 from tests.harness.keys import key, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, rsa_key
 from tests.harness.org_with_findings import SCRIPT
+from tests.policy.harness import enrollment
 
 _Result = TypeVar("_Result")
 _DIRECTORY: Final = Path(mkdtemp())
@@ -202,9 +202,9 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
     )
     with (
         patch.object(ConcurrencySlot, "pause", ignore),
-        patch("coordinator.grpc_api.callers.MAX_ERRORS_PER_SECOND", 1e9),
+        patch("coordinator.api.callers.MAX_ERRORS_PER_SECOND", 1e9),
         patch(
-            "quorumseal_addons.ci.oidc_admission.fetch_keys",
+            "coordinator.services.oidc_admission.fetch_keys",
             lambda _: {"first": rsa_key("first").public_key()},
         ),
         patch.object(JobRequestParams, "audience", "any"),  # the job's token is good for whatever it asks

@@ -18,20 +18,20 @@ from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
 from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.key_and_release_history import PolicyContext
-from quorumseal.governance.proposal_checks import check_change, check_first_policy, check_sponsored
-from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.documents import write_payload
-from quorumseal.policy_text.summary import describe_policy
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.proposal_checks import check_change, check_first_policy, check_sponsored
+from quorumseal.policy.proposal_review import review_change
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.log_store import MemoryStore
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.rpc.grpc_client import GrpcTransport
+from quorumseal.rpc.protobuf_conversion import write_envelope
+from quorumseal.rpc.transport import CoordinatorTimeBudget
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposals import awaited_signers, check_valid_successor, merge_proposals
-from quorumseal.wire.grpc_client import GrpcTransport
-from quorumseal.wire.protobuf_conversion import write_envelope
-from quorumseal.wire.transport import CoordinatorTimeBudget
-from quorumseal.wire.v1 import coordinator_pb2 as wire
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.proposals import open_enrollments
@@ -39,11 +39,11 @@ from signer_agent.releases.bundle_download import fetch_published
 from signer_agent.signing.pending_proposals import open_proposals
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
-from tests.governance.harness import enrollment, first_proposal
 from tests.harness.agents import FakeTransport, branch_of, write_key
 from tests.harness.documents import DAY, START
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import secret
+from tests.policy.harness import enrollment, first_proposal
 
 _NEXT: Final = b"\n--\n"
 _HOME: Final = AgentHome(Path(mkdtemp()))

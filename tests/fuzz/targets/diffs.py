@@ -7,18 +7,18 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorumseal.terminal.layout import OutputStyle
-from quorumseal_addons.inspect.diff.html import draw_page
-from quorumseal_addons.inspect.diff.model import (
+from signer_agent.inspection.diff.html import draw_page
+from signer_agent.inspection.diff.model import (
     MAX_LINE_CHARS,
     ChangedFile,
     ChangeKind,
     DiffLine,
     ReleaseDiff,
 )
-from quorumseal_addons.inspect.diff.packages import compare_texts
-from quorumseal_addons.inspect.diff.screen import draw_terminal_diff
-from quorumseal_addons.inspect.diff.warning_locations import WarningLocations
-from quorumseal_addons.inspect.findings import warning
+from signer_agent.inspection.diff.packages import compare_texts
+from signer_agent.inspection.diff.screen import draw_terminal_diff
+from signer_agent.inspection.diff.warning_locations import WarningLocations
+from signer_agent.inspection.findings import warning
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
 
 _NEXT: Final = b"\n----\n"

@@ -14,16 +14,16 @@ from unittest.mock import patch
 from urllib.parse import unquote
 
 from quorumseal.artifacts.downloads import download_artifacts
-from quorumseal.consumer.bundle_discovery import SUFFIX, check_bundle_name, find_bundles
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import read_payload, write_payload
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput
+from quorumseal.oci.reference import read_reference
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.http_client import HttpClient, HttpRequestError
 from quorumseal.terminal.screen import no_progress
-from quorumseal_addons.images.reference import read_reference
+from quorumseal.verification.bundle_discovery import SUFFIX, check_bundle_name, find_bundles
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.fuzz.targets.http_exchanges import NEXT, listening, ok
 from tests.harness.documents import ARTIFACT, START, request, subject

@@ -9,41 +9,41 @@ from functools import cache
 from types import SimpleNamespace
 from typing import Any, Final
 
+from coordinator.dashboard.phone_routes import take_decision, take_enrollment
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import draft_first_policy, read_initial_signers
-from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
-from quorumseal.policy_text.summary import describe_policy
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.policy.bootstrap import draft_first_policy, read_initial_signers
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.request_summary import record_requests
-from quorumseal.rules.ceremony_state import load_ceremony
-from quorumseal.rules.log_state import LogState, append_entry, read_snapshot, start_log, write_snapshot
-from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_lookup import read_policy
+from quorumseal.release_key.platform_statement import open_statement, write_statement
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.log_state import LogState, append_entry, read_snapshot, start_log, write_snapshot
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.policy_lookup import read_policy
+from quorumseal.rpc.protobuf_conversion import read_object
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
-from quorumseal.rules.statement_notes import Extension, KeyBlock, Reminder
-from quorumseal.wire.protobuf_conversion import read_object
-from quorumseal_addons.dashboard.phone.routes import take_decision, take_enrollment
-from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement
+from quorumseal.statements.notes import Extension, KeyBlock, Reminder
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.governance.harness import FILE, enrollment, first_proposal
 from tests.harness.documents import ARTIFACT, DAY, START, approval, names, rejection, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.keys import key, owner, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.policy.harness import FILE, enrollment, first_proposal
 
 _MEMBERS: Final = ("alice", "bob", "carol", "rita", "ci", "bob/phone")
 _ORG: Final = InMemoryOrg(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))

@@ -5,18 +5,18 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import Mock, patch
 
-from quorumseal.addon_api import image_lookup, inspector_runner
 from quorumseal.artifacts.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import arrange_findings, read_findings, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal_addons.images import lookup_worker
-from quorumseal_addons.inspect.evidence import evaluation
-from quorumseal_addons.inspect.findings import claim, merge_findings, warning, write_answer
+from signer_agent.inspection import image_lookup, inspector_runner
+from signer_agent.inspection import image_lookup_worker as lookup_worker
+from signer_agent.inspection.evidence import evaluation
+from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
 from tests.fuzz.target import Target, check_honest, check_shown
-from tests.inspect.samples import sample
+from tests.signer_agent.inspection.samples import sample
 
 _PINNED: Final = b"registry.acme.example/widget:1.0@sha256:" + b"ab" * 32
 _FINDINGS: Final = warning("a", "b", "cd"), claim("tests", "passed")

@@ -10,11 +10,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from auditor import check_command
+from auditor.pack import CHECKSUMS, LOG, MANIFEST
 from quorumseal.errors import require
 from quorumseal.kernel.documents import write_file
-from quorumseal_addons.audit import check_command
-from quorumseal_addons.audit.pack import CHECKSUMS, LOG, MANIFEST
-from tests.audit.harness import AuditHarness, hand_over, run
+from tests.auditor.harness import AuditHarness, hand_over, run
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 
 _ORG: Final = AuditHarness()

@@ -8,10 +8,10 @@ from unittest.mock import patch
 
 from quorumseal.errors import UserFacingError
 from quorumseal.keys import ssh_agent
+from quorumseal.pages.approval_page import is_our_page, write_page
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.system.http_client import HttpRequestError, _Proxy, fetch
-from quorumseal_addons.ci.as_job import _fetch_github_token
-from quorumseal_addons.dashboard.phone.page_file import is_our_page, write_page
+from signer_agent.requests.as_job import _fetch_github_token
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.http_exchanges import ok
 from tests.fuzz.targets.servers import answering

@@ -20,12 +20,12 @@ from typing import Any, Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
+from quorumseal.pages.approval_page import write_page
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding, read_findings, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.attachments import SALT_BYTES
-from quorumseal.rules.statement_notes import RequestNotes
-from quorumseal_addons.dashboard.phone.page_file import write_page
+from quorumseal.statements.attachments import SALT_BYTES
+from quorumseal.statements.notes import RequestNotes
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest
 from tests.harness.authenticators import PAGE

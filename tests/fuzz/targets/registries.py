@@ -10,11 +10,11 @@ from io import BytesIO
 from typing import Final
 
 from quorumseal.artifacts.image_parser import INDEX, MANIFEST
+from quorumseal.oci import referrers
+from quorumseal.oci.image import inspect_image
+from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.images import referrers
-from quorumseal_addons.images.image import inspect_image
-from quorumseal_addons.images.registry import Repository
-from quorumseal_addons.inspect.contents.registry_images import _save
+from signer_agent.inspection.contents.registry_images import _save
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.fuzz.targets.http_exchanges import NEXT, listening, ok
 from tests.fuzz.targets.servers import _repository

@@ -16,13 +16,13 @@ from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.errors import QuorumsealError
+from quorumseal.interop.oidc_token import fetch_keys, open_token
+from quorumseal.interop.rfc3161 import open_timestamp_response
+from quorumseal.oci.reference import read_reference
+from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpResponse, fetch
-from quorumseal_addons.ci.oidc_token import fetch_keys, open_token
-from quorumseal_addons.images import lookup_worker
-from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import Repository
-from quorumseal_addons.timestamps.rfc3161 import open_timestamp_response
+from signer_agent.inspection import image_lookup_worker as lookup_worker
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 from tests.harness.documents import START
 from tests.harness.oidc_issuer import FakeOidcIssuer, encode, rsa_key

@@ -8,19 +8,19 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from unittest.mock import patch
 
+from quorumseal.channels.email_channel import EmailChannel, SmtpSecurity
+from quorumseal.channels.notification import DeliveryError
+from quorumseal.channels.webhooks import WebhookChannel
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import write_file
 from quorumseal.keys.kms import _PROBE, KmsKey
+from quorumseal.release_key import signing_protocol
 from quorumseal.system.http_client import HttpClient, parse_http_url
-from quorumseal_addons.notifications.email_channel import EmailChannel, SmtpSecurity
-from quorumseal_addons.notifications.notification import DeliveryError
-from quorumseal_addons.notifications.webhooks import WebhookChannel
-from quorumseal_addons.release_key import signing_protocol
+from tests.coordinator.notifications.test_channels import MESSAGE
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.servers import answering
 from tests.harness.documents import START
 from tests.harness.keys import secret
-from tests.notifications.test_channels import MESSAGE
 
 _SIGNATURE: Final = secret("log").sign(_PROBE)
 

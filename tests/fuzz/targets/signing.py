@@ -10,14 +10,14 @@ from typing import Any, Final
 from unittest.mock import Mock, patch
 
 from quorumseal.errors import UserFacingError
-from quorumseal_addons.release_key.platform_signing import unpacker
-from quorumseal_addons.release_key.platform_signing.archive import ArchiveReader
-from quorumseal_addons.release_key.platform_signing.signing import _extract_approved_files
+from signer_agent.release_key.platform_signing import unpacker
+from signer_agent.release_key.platform_signing.archive import ArchiveReader
+from signer_agent.release_key.platform_signing.signing import _extract_approved_files
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.archives import with_checksums
 from tests.harness.documents import START, request, subject
 from tests.harness.in_memory_org import POLICY
-from tests.inspect.archives import entry, tar
+from tests.signer_agent.inspection.archives import entry, tar
 
 _FILES: Final = {"a.tgz": b"a", "b/c.deb": b"c"}
 _APPROVED: Final = request("rita", POLICY, START, artifacts=tuple(subject(*file) for file in _FILES.items()))

@@ -11,17 +11,17 @@ from unittest.mock import patch
 
 from quorumseal.record.finding_types import read_findings, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal_addons.inspect.contents import sandboxed_reader
-from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
-from quorumseal_addons.inspect.contents.inventory_storage import write_inventory
-from quorumseal_addons.inspect.contents.source_files import (
+from signer_agent.inspection.contents import sandboxed_reader
+from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+from signer_agent.inspection.contents.inventory_storage import write_inventory
+from signer_agent.inspection.contents.source_files import (
     SourceDifference,
     compare_with_source,
     read_source_files,
 )
-from quorumseal_addons.inspect.findings import claim, merge_findings, warning, write_answer
+from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
 from tests.fuzz.target import Target, check_honest
-from tests.inspect.test_inventory_encoding import FULL
+from tests.signer_agent.inspection.test_inventory_encoding import FULL
 
 _FILE: Final = ContainedFile(size=1, digest=hashlib.sha256(b"1").hexdigest(), git_digest="ab")
 

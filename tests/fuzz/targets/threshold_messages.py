@@ -6,19 +6,19 @@ from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
-from quorumseal.wire.protobuf_conversion import read_object
-from quorumseal_addons.release_key.threshold.dkg import (
+from quorumseal.release_key.dkg import (
     check_contribution,
     find_dishonest_dealers,
     read_threshold_key,
 )
-from quorumseal_addons.release_key.threshold.frost import read_commitment
-from quorumseal_addons.release_key.threshold.protocol import (
+from quorumseal.release_key.frost import read_commitment
+from quorumseal.release_key.threshold_protocol import (
     HolderPoll,
     HolderRequest,
     HolderResponse,
     write_message,
 )
+from quorumseal.rpc.protobuf_conversion import read_object
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 
 _MADE: Final = read_threshold_key((SEEDS / "shares.json").read_bytes())

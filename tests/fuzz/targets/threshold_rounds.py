@@ -14,21 +14,17 @@ from unittest.mock import patch
 
 from nacl.public import Box, PrivateKey, PublicKey
 
+from coordinator.release_key import long_polling, orchestration
+from coordinator.release_key.key_manager import ThresholdKeyManager
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
-from quorumseal.wire.protobuf_conversion import read_object
-from quorumseal_addons.release_key.signatures import messages_of
-from quorumseal_addons.release_key.threshold import long_polling, orchestration
-from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
-from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares
-from quorumseal_addons.release_key.threshold.holder_service import respond_or_refuse
-from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
-from quorumseal_addons.release_key.threshold.protocol import (
+from quorumseal.release_key.dkg import read_threshold_key
+from quorumseal.release_key.signatures import messages_of
+from quorumseal.release_key.threshold_protocol import (
     HOLDER_POLL_RPC,
     KEY_GENERATION_RPC,
     HolderRequest,
@@ -36,6 +32,10 @@ from quorumseal_addons.release_key.threshold.protocol import (
     KeyGenerationRequest,
     write_message,
 )
+from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
+from signer_agent.release_key.threshold.holder import KeyShareHolder, StoredShares
+from signer_agent.release_key.threshold.holder_service import respond_or_refuse
 from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
 from tests.harness.agents import branch_of
 from tests.harness.documents import names

@@ -14,14 +14,14 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.record.finding_types import Finding, read_findings, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.attachments import Attachment
-from quorumseal.wire import transfer_files
-from quorumseal.wire.auth_tokens import AuthToken
-from quorumseal.wire.errors import is_allowed_error_code, read_error, write_error
-from quorumseal.wire.invitations import Invitation, read_invitation
-from quorumseal.wire.protobuf_conversion import read_envelope, write_envelope
-from quorumseal.wire.transport import LogPage
-from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal.rpc import transfer_files
+from quorumseal.rpc.auth_tokens import AuthToken
+from quorumseal.rpc.errors import is_allowed_error_code, read_error, write_error
+from quorumseal.rpc.invitations import Invitation, read_invitation
+from quorumseal.rpc.protobuf_conversion import read_envelope, write_envelope
+from quorumseal.rpc.transport import LogPage
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.statements.attachments import Attachment
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.harness.documents import START, request, sign
 from tests.harness.in_memory_org import POLICY, first_proposal

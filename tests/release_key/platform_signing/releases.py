@@ -5,13 +5,13 @@ from collections.abc import Sequence
 from typing import Any
 
 from quorumseal.frozen import replace
-from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.rules.policy_lookup import load_policy
-from quorumseal_addons.release_key.signing_host import adopt_policy
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.replay.policy_lookup import load_policy
+from signer_agent.release_key.signing_host import adopt_policy
 from tests.harness.documents import MINUTE, subject
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg

@@ -12,30 +12,30 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
-from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.rpc import AddOnCall, CallHandler
+from coordinator.api.service_calls import AddOnCall, CallHandler
+from coordinator.release_key.key_manager import ThresholdKeyManager
+from coordinator.services.log_subscribers import SubscriberHost
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
-from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
-from quorumseal_addons.release_key.signatures import messages_of
-from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, deal_new_secret
-from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares
-from quorumseal_addons.release_key.threshold.holder_service import respond_or_refuse
-from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
-from quorumseal_addons.release_key.threshold.protocol import (
+from quorumseal.release_key.dkg import DkgParams, Participant, ThresholdKey, deal_new_secret
+from quorumseal.release_key.signatures import messages_of
+from quorumseal.release_key.threshold_protocol import (
     HOLDER_POLL_RPC,
     HolderRequest,
     HolderResponse,
     write_message,
 )
-from signer_agent.addon_host import AgentAddOnHost
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
 from signer_agent.agent import Agent
+from signer_agent.context import AgentAddOnHost
+from signer_agent.release_key.threshold.holder import KeyShareHolder, StoredShares
+from signer_agent.release_key.threshold.holder_service import respond_or_refuse
 from tests.harness.agents import AgentFactory
 from tests.harness.database_org import eventually
 from tests.harness.documents import names

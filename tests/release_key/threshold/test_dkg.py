@@ -10,8 +10,8 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import write_json
-from quorumseal_addons.release_key.threshold import dkg
-from quorumseal_addons.release_key.threshold.dkg import (
+from quorumseal.release_key import dkg
+from quorumseal.release_key.dkg import (
     DkgParams,
     Participant,
     ThresholdKey,
@@ -22,7 +22,7 @@ from quorumseal_addons.release_key.threshold.dkg import (
     open_share,
     read_threshold_key,
 )
-from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound, evaluate
+from quorumseal.release_key.frost import Nonces, SigningRound, evaluate
 
 RANDOM = Random(27)
 AGENTS = {

@@ -12,7 +12,7 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.keys import PublicKey, Scheme
-from quorumseal_addons.release_key.threshold.frost import (
+from quorumseal.release_key.frost import (
     Nonces,
     SigningRound,
     add_points,

@@ -13,15 +13,15 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.release_key.threshold.frost import Nonces
-from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
-from quorumseal_addons.release_key.threshold.holder_service import respond_or_refuse
-from quorumseal_addons.release_key.threshold.protocol import (
+from quorumseal.release_key.frost import Nonces
+from quorumseal.release_key.resharing import check_key_record, is_newer
+from quorumseal.release_key.threshold_protocol import (
     NonceCommitment,
     PartialSignRequest,
     StoredThresholdKey,
 )
-from quorumseal_addons.release_key.threshold.resharing import check_key_record, is_newer
+from signer_agent.release_key.threshold.holder import KeyShareHolder
+from signer_agent.release_key.threshold.holder_service import respond_or_refuse
 from tests.harness.agents import branch_of
 from tests.harness.documents import HOUR, MINUTE
 from tests.release_key.threshold.harness import MADE, ThresholdHarness, ask, dealt, plan_for

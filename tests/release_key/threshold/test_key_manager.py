@@ -5,12 +5,12 @@ from concurrent.futures import Future
 
 import pytest
 
-from quorumseal.addon_api.rpc import AddOnCall
+from coordinator.api.service_calls import AddOnCall
+from coordinator.release_key import key_manager, orchestration
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal_addons.release_key.threshold import key_manager, orchestration
-from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
-from quorumseal_addons.release_key.threshold.protocol import (
+from quorumseal.release_key.dkg import read_threshold_key
+from quorumseal.release_key.threshold_protocol import (
     HOLDER_POLL_RPC,
     KEY_GENERATION_RPC,
     HolderPoll,

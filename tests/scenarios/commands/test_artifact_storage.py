@@ -4,7 +4,7 @@
 import pytest
 
 from tests.harness.process_org import OPERATOR, ProcessOrg
-from tests.inspect.releases import package
+from tests.signer_agent.inspection.releases import package
 
 pytestmark = [pytest.mark.slow, pytest.mark.inspected]
 

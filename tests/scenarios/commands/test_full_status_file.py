@@ -24,9 +24,9 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.log_state import outcomes_of
+from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.proposals import Proposal, sign_proposal
-from quorumseal.rules.size_limits import MIB, RELEASE_BYTES, policy_bytes
+from quorumseal.statements.size_limits import MIB, RELEASE_BYTES, policy_bytes
 from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, open_process_org
 

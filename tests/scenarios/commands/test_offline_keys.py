@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.governance.bootstrap import suggest_policy_file
+from quorumseal.policy.bootstrap import suggest_policy_file
 from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg, open_process_org
 
 pytestmark = pytest.mark.slow

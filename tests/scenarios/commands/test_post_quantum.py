@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 
 from quorumseal.cli.main import main as run_command
-from quorumseal.governance.fingerprints import read_fingerprint
 from quorumseal.keys.key_loader import create_key_file
+from quorumseal.policy.fingerprints import read_fingerprint
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
 
@@ -43,7 +43,7 @@ def join_all(team: ProcessOrg, invitations: dict[str, str], options: dict[str, s
 def create_classical_organization(team: ProcessOrg, monkeypatch: pytest.MonkeyPatch) -> None:
     """Create an organization as an earlier version did, with classical signing, agent, and log keys."""
     create_classical = partial(create_key_file, is_hybrid=False)
-    monkeypatch.setattr("coordinator.operator.new_data_dir.create_key_file", create_classical)
+    monkeypatch.setattr("coordinator.commands.new_data_dir.create_key_file", create_classical)
     with chdir(team.computer(OPERATOR)), redirect_stdout(io.StringIO()) as answer:
         run_command(init_line(team).split())
     for name in THREE:

@@ -16,18 +16,17 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal.governance.proposal_builder import default_expiry
-from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.documents import read_file, read_payload, write_payload
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.status_file import Status, StatusFile
 from quorumseal.keys.key_loader import unlock_key
+from quorumseal.policy.proposal_builder import default_expiry
+from quorumseal.policy.proposal_review import review_change
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
-from quorumseal.wire.transport import LogPage
+from quorumseal.rpc.transport import LogPage
 from signer_agent.organization.join_command import _has_signed_new_log
 from signer_agent.organization.proposals import read_policy_context, report_proposal
-from tests.governance.harness import first_proposal
 from tests.harness import documents
 from tests.harness.agents import code_of, open_agent_factory
 from tests.harness.in_memory_org import SETTINGS
@@ -35,6 +34,7 @@ from tests.harness.keys import key
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.unchecked_log import UncheckedLog
+from tests.policy.harness import first_proposal
 
 pytestmark = pytest.mark.slow
 

@@ -8,19 +8,19 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import draft_first_policy, suggest_policy_file
-from quorumseal.policy_text.formatting import format_log_verification_code, format_verification_code
+from quorumseal.messages.formatting import format_log_verification_code, format_verification_code
+from quorumseal.policy.bootstrap import draft_first_policy, suggest_policy_file
+from quorumseal.rpc.invitations import Invitation
+from quorumseal.rpc.transfer_files import Item, SignedItem, read_transfer_file, write_transfer_file
 from quorumseal.rules.proposals import Proposal, open_enrollment
 from quorumseal.terminal.layout import OutputStyle
-from quorumseal.wire.invitations import Invitation
-from quorumseal.wire.transfer_files import Item, SignedItem, read_transfer_file, write_transfer_file
 from signer_agent.signing.statements import now
-from tests.governance.harness import enrollment, with_policy
 from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, need
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
 from tests.harness.operator_cli import log_of
+from tests.policy.harness import enrollment, with_policy
 
 LINE = str(
     Invitation(name="alice", organisation="acme", address="coordinator.acme.example:7443", code=bytes(16))

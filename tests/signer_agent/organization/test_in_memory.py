@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint
 from tests.harness.agents import write_key
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import signer

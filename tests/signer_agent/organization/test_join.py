@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from quorumseal.governance.fingerprints import read_fingerprint
 from quorumseal.keys.key_loader import read_public_key
+from quorumseal.policy.fingerprints import read_fingerprint
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
 

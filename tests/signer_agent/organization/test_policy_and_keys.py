@@ -3,8 +3,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from tests.governance.harness import FILE
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.policy.harness import FILE
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import pytest
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.finding_types import read_findings
-from quorumseal.rules.statement_notes import Evidence, RequestNotes, decision_notes, require_readable
+from quorumseal.statements.notes import Evidence, RequestNotes, decision_notes, require_readable
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject

@@ -8,7 +8,7 @@ from quorumseal.kernel.statements import Rejection
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.statement_notes import Evidence, RequestNotes
+from quorumseal.statements.notes import Evidence, RequestNotes
 from signer_agent.review.log_findings import (
     find_other_signers_warnings,
     find_suspicious_names,

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.statement_notes import RequestNotes
-from quorumseal.wire.invitations import Invitation
+from quorumseal.rpc.invitations import Invitation
+from quorumseal.statements.attachments import SALT_BYTES, Attachment
+from quorumseal.statements.notes import RequestNotes
 from signer_agent.replica.replica import Replica
 from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg

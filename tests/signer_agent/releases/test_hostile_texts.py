@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.statement_notes import DecisionNotes, Evidence, RequestNotes
+from quorumseal.statements.notes import DecisionNotes, Evidence, RequestNotes
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import DAY, subject

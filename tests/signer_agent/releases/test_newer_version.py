@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from quorumseal.kernel.statements import Rejection
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.statement_notes import RequestNotes
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.statements.notes import RequestNotes
 from signer_agent.review.inspection import build_inspection_input
 from signer_agent.review.local_artifacts import LocalArtifacts
 from tests.harness.cli_org import CliOrg

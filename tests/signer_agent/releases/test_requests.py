@@ -8,11 +8,11 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.calendar import BusinessCalendar, read_duration
-from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.rules.statement_checks import read_statement
-from quorumseal.rules.statement_notes import Reminder, Report
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.statement_checks import read_statement
+from quorumseal.statements.calendar import BusinessCalendar, read_duration
+from quorumseal.statements.notes import Reminder, Report
+from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.system.request_deadlines import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
-from quorumseal.rules.statement_notes import decision_notes, require_readable
+from quorumseal.statements.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, SETTINGS

@@ -12,7 +12,7 @@ import pytest
 
 from quorumseal.errors import CoordinatorError
 from quorumseal.kernel.documents import Subject
-from quorumseal.rules.statement_notes import RequestNotes
+from quorumseal.statements.notes import RequestNotes
 from signer_agent.review.stored_artifacts import download_stored
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, subject

@@ -8,7 +8,7 @@ import pytest
 from quorumseal.errors import ExitCode, QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
+from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from signer_agent.review.inspection import build_inspection_input
 from signer_agent.review.local_artifacts import LocalArtifacts
 from tests.harness.agents import branch_of

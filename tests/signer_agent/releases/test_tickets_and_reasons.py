@@ -3,7 +3,7 @@
 
 import pytest
 
-from quorumseal.rules.statement_notes import RequestNotes, find_ticket
+from quorumseal.statements.notes import RequestNotes, find_ticket
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, HOUR
 from tests.signer_agent.releases.test_reapproval import revoke_dan

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.statement_notes import DecisionNotes
-from quorumseal.wire.transfer_files import SignedItem, SplitViewProof, read_transfer_file
+from quorumseal.rpc.transfer_files import SignedItem, SplitViewProof, read_transfer_file
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import DecisionNotes
 from signer_agent.agent import Agent
 from signer_agent.offline_transfer import deliver_transfer, write_log_export
 from signer_agent.offline_transport import OfflineTransport
@@ -22,7 +22,7 @@ NOTES = DecisionNotes(reason=REASON.digest).to_json()
 @pytest.fixture(autouse=True)
 def small_pages_in_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("quorumseal.wire.transport._FULL_PAGE_BYTES", 2000)
+    monkeypatch.setattr("quorumseal.rpc.transport._FULL_PAGE_BYTES", 2000)
 
 
 def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:

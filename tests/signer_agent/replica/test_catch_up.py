@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.rpc.transport import CoordinatorTimeBudget, LogPage
 from signer_agent.agent import Agent
 from signer_agent.replica import download_buffer
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org

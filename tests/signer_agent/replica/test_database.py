@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.rules.attachments import Attachment
+from quorumseal.statements.attachments import Attachment
 from signer_agent.replica import database
 from tests.harness.agents import AgentFactory, code_of
 from tests.harness.documents import rejection, sign

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.wire.transport import LogPage
+from quorumseal.rpc.transport import LogPage
 from signer_agent.replica import download_buffer
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, subject

@@ -7,15 +7,15 @@ from io import StringIO
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import draft_log_change
-from quorumseal.governance.retirement import draft_new_log
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.policy.retirement import draft_new_log
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.record.severity import Severity
-from quorumseal.rules.policy_settings import Target, require_settings
+from quorumseal.rpc.transport import LogPage
+from quorumseal.statements.policy_settings import Target, require_settings
 from quorumseal.terminal.screen import Screen
-from quorumseal.wire.transport import LogPage
-from quorumseal_addons.monitor.approvals import ReleaseReader
+from signer_agent.monitor.approvals import ReleaseReader
 from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.service.auto_approval import AutoApprover
 from signer_agent.signing.statements import now

@@ -3,7 +3,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.keys.key_loader import add_second_key
-from quorumseal.rules.policy_settings import AgentKey
+from quorumseal.statements.policy_settings import AgentKey
 from signer_agent.service.doctor_checks import examine
 from tests.harness.agents import AgentFactory, code_of, write_key
 from tests.harness.documents import signer

@@ -5,8 +5,8 @@ import pytest
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.statement_notes import DecisionNotes
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import DecisionNotes
 from tests.harness.agents import AgentFactory, code_of
 from tests.harness.documents import approval, rejection, sign
 from tests.harness.in_memory_org import ROLES

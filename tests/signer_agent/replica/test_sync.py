@@ -8,9 +8,9 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
-from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.wire.transfer_files import check_split_view_proof
-from quorumseal.wire.transport import LogPage
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.rpc.transfer_files import check_split_view_proof
+from quorumseal.rpc.transport import LogPage
 from signer_agent.agent import Agent
 from signer_agent.replica import download_buffer
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org

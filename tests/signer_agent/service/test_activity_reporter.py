@@ -2,8 +2,8 @@
 from collections.abc import Callable
 from io import StringIO
 
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.statement_notes import DecisionNotes
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import DecisionNotes
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
 from signer_agent.service.run_command import ActivityReporter

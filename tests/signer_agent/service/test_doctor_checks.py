@@ -4,7 +4,7 @@ from collections.abc import Callable
 import pytest
 
 from quorumseal.record.severity import Severity
-from quorumseal.wire import grpc_client
+from quorumseal.rpc import grpc_client
 from signer_agent.service.doctor_checks import examine
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import DAY, rejection

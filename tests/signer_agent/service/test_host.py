@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 from concurrent.futures import ThreadPoolExecutor
 
-from quorumseal.rules.ceremony_state import ceremonies_of
-from signer_agent.addon_host import AgentAddOnHost
+from quorumseal.replay.ceremony_state import ceremonies_of
+from signer_agent.context import AgentAddOnHost
 from tests.harness.agents import AgentFactory
 from tests.harness.documents import sign
 

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal audit check``, which verifies the log.
+
+The command lists rule violations and exceptions, which are permitted departures from the normal process.
+"""
+
+import sys
+from argparse import ArgumentParser
+from datetime import UTC, datetime
+from typing import Final
+
+from auditor.log_source import (
+    AgainstOption,
+    LogSource,
+    SourceOptions,
+    add_against_option,
+    add_source_options,
+    compare_with,
+    open_audit,
+)
+from auditor.log_verification.context import AuditContext
+from auditor.log_verification.split_views import check_split_view_proofs
+from auditor.pack import find_pack_differences, read_manifest
+from auditor.queries.summary import AuditSummary, find_gaps, summarize, summary_json
+from auditor.screens import (
+    CHANGED_PACK,
+    draw_coverage,
+    draw_limits,
+    draw_pack_differences,
+    draw_summary,
+)
+from quorumseal.errors import ExitCode
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import shell_quote
+
+ABOUT: Final = """\
+Replay the whole log and verify every signature. Then list the coordinator's
+rule violations, and all exceptions: permitted departures from the normal
+process, such as break-glass releases. Routine policy changes are listed
+separately. For an audit pack, also regenerate each file from the pack's log
+and compare the two versions.
+
+Exit codes: 0 if nothing was found; 3 if there are rule violations, exceptions,
+or modified files; 7 if nothing was found but the audit is incomplete."""
+
+
+class Options(SourceOptions, AgainstOption):
+    """The options of ``quorumseal audit check``."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_source_options(parser, as_option=False)
+    add_against_option(parser)
+
+
+def run(options: Options) -> int:
+    source = LogSource.of(options)
+    with open_audit(source, options) as audit:
+        differences, summary = (
+            _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
+        )
+        is_consistent = compare_with(audit, options.against)
+        if summary is None or options.against:
+            summary = summarize(audit)
+        code = ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
+        code = ExitCode.REFUSED if differences or summary.count else code
+        if options.json:
+            print_json(
+                {
+                    "done": code is ExitCode.DONE,
+                    "pack_differences": differences,
+                    **summary_json(summary, audit),
+                }
+            )
+            return code
+        screen = Screen(sys.stdout)
+        if differences:
+            draw_pack_differences(screen, differences)
+        draw_summary(screen, summary, audit, source)
+        draw_coverage(screen, audit, at=datetime.now(UTC))
+    # Repeat this message, because the first line may have scrolled away and exceptions share the exit code.
+    if differences:
+        screen.say(Severity.CRITICAL, CHANGED_PACK)
+    elif differences == []:
+        screen.say(Severity.PROVED, "Every file in the audit pack matches the pack's log.")
+    if is_consistent:
+        others = names_text(map(shell_quote, options.against))
+        screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log.")
+    draw_limits(screen)
+    screen.line()
+    if audit.split_views:
+        against = "".join(f" --against {shell_quote(path)}" for path in options.against)
+        screen.command("To save the split-view proof:", source.command(f"export split-view-pack{against}"))
+    else:
+        screen.command("To list all releases:", source.command("query releases"))
+    return code
+
+
+def _check_pack(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary | None]:
+    """Verify a pack's files, using the period in its manifest.
+
+    Returns:
+        The differences, and the pack's summary. The summary is None if the user asked for another period.
+    """
+    pack_audit = AuditContext(audit.replay, read_manifest(directory).period)
+    check_split_view_proofs(pack_audit, audit.replay.split_views, "this copy")
+    differences, summary = find_pack_differences(pack_audit, directory)
+    return differences, summary if pack_audit.period == audit.period else None

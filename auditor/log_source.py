@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Opens the log to audit, which comes from the auditor's own agent, a log export, or an audit pack."""
+
+from argparse import ArgumentParser
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime
+from pathlib import Path
+
+from auditor.log_verification.context import (
+    AuditContext,
+    Period,
+    PeriodOptions,
+    add_period_options,
+)
+from auditor.log_verification.coordinator_violations import Violation
+from auditor.log_verification.replay import Replay
+from auditor.log_verification.split_views import (
+    check_split_view_proofs,
+    compare_copy,
+    compare_document,
+)
+from auditor.log_verification.temporary_store import open_temporary_store
+from auditor.pack import read_manifest, read_pack
+from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
+from quorumseal.cli.options import AgentOptions
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
+from quorumseal.frozen import Frozen, format_timestamp
+from quorumseal.kernel.root_chain import open_chain
+from quorumseal.rpc.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
+from quorumseal.rpc.transport import LogPage
+from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.verification.error_messages import explaining
+from quorumseal.verification.trust_context import read_trust_file
+
+
+class SourceOptions(AgentOptions, PeriodOptions):
+    """The options that ``add_source_options`` adds."""
+
+    copy: str | None
+    trust: str | None
+
+
+class LogSource(Frozen):
+    """The log, trust file, and period that the command-line options select."""
+
+    copy: str | None
+    """The path of an audit pack or a log export, or None to use the agent's replica."""
+    trust: str | None
+    home: str | None
+    period: Period
+
+    @classmethod
+    def of(cls, options: SourceOptions) -> "LogSource":
+        """Validate the options and convert them to a ``LogSource``."""
+        period = Period(since=options.since, until=options.until)
+        if period.since and period.until and period.until <= period.since:
+            reason = "The --until date is not after the --since date"
+            raise UserFacingError("usage.arguments", reason, "Correct or swap the two dates.")
+        return cls(copy=options.copy, trust=options.trust, home=options.home, period=period)
+
+    @property
+    def is_pack(self) -> bool:
+        return self.copy is not None and Path(self.copy).is_dir()
+
+    def command(self, arguments: str) -> str:
+        """Return a pasteable ``quorumseal audit`` command for the same log and period."""
+        times = {"--since": self.period.since, "--until": self.period.until}
+        copy_option = "" if arguments == "check" else "--log"
+        options = {copy_option: self.copy, "--trust": self.trust, "--home": self.home}
+        options |= {name: format_timestamp(at) for name, at in times.items() if at}
+        given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
+        return " ".join(["quorumseal audit", arguments, *given])
+
+
+def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
+    """Add the options that select a log and a period.
+
+    If ``as_option`` is true, the log's path is given with ``--log`` instead of as a positional argument.
+    """
+    about = "an audit pack, or a log export from fetch --log (default: your agent's copy of the log)"
+    if as_option:
+        parser.add_argument("--log", dest="copy", metavar="COPY", help=about)
+    else:
+        parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
+    parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
+    add_period_options(parser)
+    add_host_options(parser)
+
+
+class AgainstOption:
+    """The option that ``add_against_option`` adds."""
+
+    against: list[str]
+
+
+def add_against_option(parser: ArgumentParser) -> None:
+    """Add ``--against``, which compares the log with files that other people received."""
+    about = "compare the log with someone else's pack, log export, bundle, status file, or split-view proof"
+    parser.add_argument("--against", action="append", default=[], metavar="FILE", help=about)
+
+
+@contextmanager
+def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditContext]:
+    """Replay and verify the selected log, and yield the context that queries use.
+
+    Raises:
+        UserFacingError: The log is invalid, or it does not contain the trusted root. Also raised if the
+            trust file requires post-quantum proofs, and the current policy depends on classical keys.
+    """
+    trust = None if source.trust is None else read_trust_file(source.trust)
+    with ExitStack() as stack:
+        if source.copy is None:
+            host = stack.enter_context(open_host(options))
+            pinned = trust.root if trust else host.pinned
+            sync_error = _try_sync(host)
+            earlier_logs_error = host.read_all_logs()
+            replay = stack.enter_context(_replay(host.copy(), "Your copy of the log", pinned))
+            attachments = None if sync_error else host.attachments
+            audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
+            if sync_error is not None:
+                _record_sync_error(audit, sync_error)
+            if error := earlier_logs_error:
+                audit.gaps.append(
+                    f"Your agent could not read the earlier logs. {error.reason} [{error.code}]"
+                )
+        else:
+            pinned = trust.root if trust else _find_pinned_root(options)
+            packed = read_manifest(source.copy).period if source.is_pack else Period()
+            period = Period(
+                since=source.period.since or packed.since, until=source.period.until or packed.until
+            )
+            replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
+            audit = AuditContext(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
+        if trust and trust.post_quantum_required:
+            with explaining(organisation=trust.organisation, document="the log"):
+                _, is_post_quantum = open_chain(audit.state.signed, pinned)
+                require(is_post_quantum, "release.not_post_quantum")
+            audit.remarks.append("The audit does not check whether each release's proof is post-quantum.")
+        check_split_view_proofs(audit, audit.replay.split_views, "this copy")
+        yield audit
+
+
+def _try_sync(host: AgentHost) -> QuorumsealError | None:
+    """Update the agent's replica, and return the error if that fails.
+
+    An outdated replica is still audited, because it may contain proof of the coordinator's misbehavior. The
+    error from the update is raised only if the local replica of the log cannot be read either.
+    """
+    try:
+        with host.log():
+            return None
+    except QuorumsealError as error:
+        try:
+            next(host.copy(), None)
+        except QuorumsealError:
+            raise error from None
+        return error
+
+
+def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None:
+    reason = sync_error.reason if isinstance(sync_error, UserFacingError) else "The update was refused"
+    if exit_code_of(sync_error.code) is ExitCode.USAGE:
+        raise sync_error
+    says = f"Your agent could not update its copy of the log. {reason} [{sync_error.code}]"
+    if sync_error.code in ("log.behind", "log.broken", "log.proof"):
+        audit.violations.append(Violation(at=audit.at, code="unreadable", says=says))
+    else:
+        audit.gaps.append(says)
+
+
+def _find_pinned_root(options: SourceOptions) -> str:
+    try:
+        with open_host(options) as host:
+            return host.pinned
+    except QuorumsealError:
+        reason = "No trust file was specified. Anyone can fabricate a log, so the audit requires one"
+        next_step = "Add --trust FILE, using a trust file that you obtained separately from the log."
+        raise UserFacingError("usage.arguments", reason, next_step) from None
+
+
+def _read(path: str) -> Iterator[Item]:
+    return read_pack(path) if Path(path).is_dir() else read_transfer_file(path)
+
+
+@contextmanager
+def _replay(items: Iterable[Item], name: str, pinned: str) -> Iterator[Replay]:
+    with open_temporary_store() as store:
+        try:
+            replay = Replay(items, store, at=datetime.now(UTC))
+        except UserFacingError:
+            raise
+        except QuorumsealError as error:
+            reason = f"{name} does not contain a valid log, so it was modified or fabricated"
+            clock = "Check this computer's clock. " if error.code == "log.time" else ""
+            raise UserFacingError(error.code, reason, f"{clock}Ask another member for a copy.") from None
+        if pinned not in replay.state.signed.root_digests:
+            reason = f"{name} belongs to another organization, or is older than the root in your trust file"
+            next_step = "Check that you have the right trust file, and ask for a newer copy of the log."
+            raise UserFacingError("root.not_pinned", reason, next_step)
+        yield replay
+
+
+def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
+    """Compare the log with other people's files, and add any violations or gaps to the audit.
+
+    Returns:
+        True if at least one file was given and all of the files are consistent with the log.
+    """
+    before = len(audit.violations), len(audit.gaps)
+    for path in paths:
+        name = shell_quote(path)
+        if not Path(path).is_dir() and not is_transfer_file(path):
+            compare_document(audit, path)
+        elif any(isinstance(item, LogPage) for item in _read(path)):
+            with _replay(_read(path), name, audit.state.signed.root_digests[0]) as other:
+                compare_copy(audit, AuditContext(other, audit.period), name)
+        elif any(isinstance(item, SplitViewProof) for item in _read(path)):
+            proofs = (item for item in _read(path) if isinstance(item, SplitViewProof))
+            check_split_view_proofs(audit, proofs, name)
+        else:
+            audit.gaps.append(f"{name} contains nothing to compare")
+    return bool(paths) and not audit.split_views and before == (len(audit.violations), len(audit.gaps))

@@ -1,0 +1,234 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Detects rule violations by the coordinator, using the same rule functions that the coordinator should use.
+
+Verifiers and witnesses enforce only some of the rules. Verifiers and witnesses still accept a log in which
+the coordinator ignored a veto window or withheld a commit entry, for example, so only an audit reveals such
+violations.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from datetime import date, datetime
+from typing import Final
+
+from auditor.log_verification.formatting import (
+    ending_text,
+    reason_text,
+    release_in,
+    request_text,
+    statement_noun,
+)
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.entries import Entry, EntryType, read_body
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, end_reason_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.statement_checks import read_statement
+from quorumseal.rules.admission import check_admissible
+from quorumseal.rules.state_machine import MAX_STATUS_AGE, affected_by_commit
+from quorumseal.rules.termination import commits_at, find_end_reason, scheduled_end
+from quorumseal.statements.notes import Unreadable, find_superseded, request_notes, statement_notes
+from quorumseal.terminal.times import time_text
+
+MAX_VIOLATIONS_PER_DAY: Final = 100
+"""The limit per violation code, so that a flood of one kind cannot exhaust memory or hide other kinds."""
+
+
+class Violation(Frozen):
+    """An action or omission that an honest coordinator would never be responsible for."""
+
+    at: datetime
+    code: str
+    says: str
+    position: int | None = None
+
+
+class ViolationDetector:
+    """Collects the coordinator's rule violations while the log is replayed.
+
+    The replay first passes each entry to the method for its type, with the state before the entry. The replay
+    then calls ``track_obligations`` with the new state, and calls ``inspect_omissions`` whenever time
+    advances.
+    """
+
+    def __init__(self, history: LogHistory) -> None:
+        self._history = history
+        self.violations: list[Violation] = []
+        self.unreadable: defaultdict[str, list[datetime]] = defaultdict(list)
+        """Maps a description of signed content that this version cannot read to the times of its entries."""
+        self.unreadable_objections: defaultdict[str, list[datetime]] = defaultdict(list)
+        """Maps signers to the times of their rejections and key blocks that have unreadable notes."""
+        self._counts: Counter[tuple[str, date]] = Counter()
+        self._late_from: dict[str, datetime] = {}
+        """Maps each open request to the time by which a running coordinator must have ended the request."""
+        self._reported: set[str] = set()
+        self._owes_status = False
+        self._overdue_status: datetime | None = None
+
+    def inspect_statement(
+        self, statement: Statement, key: Key, ceremony: CeremonyState, entry: Entry, before: LogState
+    ) -> None:
+        """Record a violation if the coordinator should have refused this request or decision."""
+        ignored_codes = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
+        if any(isinstance(notes, Unreadable) for notes in (ceremony.notes, statement_notes(statement))):
+            statement = replace(statement, notes=None)
+            ignored_codes.add("request.open_exists")  # The notes may say that it supersedes the open request.
+            if earlier := before.open_ceremonies.get(ceremony.request.digest):
+                readable = {ceremony.request.digest: _without_unreadable(earlier)}
+                before = replace(before, open_ceremonies={**before.open_ceremonies, **readable})
+        try:
+            check_admissible(statement, key, before, self._history, at=entry.at)
+        except QuorumsealError as error:
+            if error.code in ignored_codes:
+                return
+            about = request_text(ceremony.request)
+            about = f"for {about}" if isinstance(statement, Request) else f"of {about}"
+            what = f"{statement.signer}'s {statement_noun(statement)} {about}"
+            says = f"The coordinator accepted {what}, although {reason_text(error)}"
+            self._add("admitted", says, entry.at, before.size)
+
+    def inspect_ending(self, entry: Entry, before: LogState) -> None:
+        """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
+        ceremony, recorded = before.open_ceremonies[entry.ceremony or ""], end_reason_of(entry)
+        depends_on_notes = recorded in (EndReason.EXPIRED, EndReason.SUPERSEDED)
+        if depends_on_notes and isinstance(ceremony.notes, Unreadable):
+            return  # The unreadable notes could set a deadline or name a replacement request.
+        ceremony = _without_unreadable(ceremony)
+        due = find_end_reason(ceremony, before, self._history, at=entry.at)
+        about = request_text(ceremony.request)
+        if due is recorded or isinstance(before.settings, Unreadable):
+            return
+        if recorded is not EndReason.COMMITTED:
+            actual = "had reached quorum" if due is EndReason.COMMITTED else f"was {ending_text(due)}"
+            code, says = "aborted", f"ended {about} as {ending_text(recorded)}, although the request {actual}"
+        elif due is not None:
+            code, says = "committed", f"approved {about}, although the request was {ending_text(due)}"
+        elif until := commits_at(ceremony, before):
+            code = "veto-window"
+            says = f"approved {about}, although it could be vetoed until {time_text(until)}"
+        else:
+            code, says = "committed", f"approved {about} using an approval from a blocked key"
+        self._add(code, f"The coordinator {says}", entry.at, before.size)
+
+    def report_invalid_note(self, error: QuorumsealError, entry: Entry, before: LogState) -> None:
+        """Record a violation for a note entry that the rules do not accept.
+
+        A decision that is logged as a note appears to have arrived, but has no effect. A malicious
+        coordinator could suppress a veto by logging it as a note.
+        """
+        code, says = "note", f"logged a note that is invalid because {reason_text(error)}"
+        with suppress(QuorumsealError):
+            envelope = read_body(entry, Envelope)
+            signers = [listed.signer.name for listed in before.policy.signers_of(envelope)]
+            try:
+                statement = read_statement(envelope.payload)
+            except QuorumsealError:
+                if not signers:
+                    raise
+                self.unreadable[f"a statement that {signers[0]} signed"].append(entry.at)
+                return
+            if statement.signer not in signers:
+                code, says = "forged", f"logged a note in {statement.signer}'s name without their signature"
+            elif isinstance(statement, Request | Decision):
+                release = release_in(statement, self._history) or "an unknown request"
+                what = f"{statement.signer}'s {statement_noun(statement)} for {release}"
+                code, says = "parked", f"logged {what} as a note, where it has no effect"
+        self._add(code, f"The coordinator {says}", entry.at, before.size)
+
+    def track_obligations(self, entry: Entry, before: LogState, after: LogState) -> None:
+        """Update the record of which entries the coordinator must write next, after an entry is stored."""
+        if isinstance(after.settings, Unreadable):
+            self.unreadable["the settings of a policy"].append(entry.at)
+        if entry.type in (EntryType.COMMIT, EntryType.POLICY, EntryType.STATUS):
+            self._owes_status = entry.type is not EntryType.STATUS
+        for name in before.open_ceremonies.keys() - after.open_ceremonies.keys():
+            self._late_from.pop(name, None)
+            self._reported.discard(name)
+        if ceremony := after.open_ceremonies.get(entry.ceremony or ""):
+            self._expect(ceremony, after, is_affected=_ends_with_rejection(ceremony))
+        for other in _affected_by(entry, before, after):
+            self._expect(other, after, is_affected=True)
+
+    def _expect(self, ceremony: CeremonyState, state: LogState, *, is_affected: bool) -> None:
+        """Record when a request must end: immediately if an entry ends it, or soon after its deadline."""
+        at, ends = state.witness_state.at, scheduled_end(ceremony, state)
+        is_due = ends <= at or (
+            is_affected and find_end_reason(ceremony, state, self._history, at=at) is not None
+        )
+        if ceremony.request.digest not in self._reported:
+            self._late_from[ceremony.request.digest] = at if is_due else ends + MAX_CLOCK_SKEW
+
+    def inspect_omissions(self, state: LogState) -> None:
+        """Record a violation for each required entry that is missing after all entries with one timestamp.
+
+        Downtime is not a violation, so this check runs only for times at which the coordinator wrote entries.
+        """
+        at, position = state.witness_state.at, state.size - 1
+        for name in [name for name, late in self._late_from.items() if late <= at]:
+            del self._late_from[name]
+            ceremony = state.open_ceremonies[name]
+            due = find_end_reason(ceremony, state, self._history, at=at)
+            if due and not isinstance(state.settings, Unreadable):
+                self._reported.add(name)
+                about = request_text(ceremony.request)
+                if due is EndReason.COMMITTED:
+                    says = f"The coordinator withheld the commit entry for {about}, which had reached quorum"
+                    self._add("withheld", says, at, position)
+                else:
+                    says = f"The coordinator left {about} open, although the request was {ending_text(due)}"
+                    self._add("left-open", says, at, position)
+        last = state.cosignatures.last_status_at
+        is_overdue = (
+            last is not None and last != self._overdue_status and last + MAX_STATUS_AGE + MAX_CLOCK_SKEW < at
+        )
+        if self._owes_status or is_overdue:
+            self._owes_status, self._overdue_status = False, last
+            says = "The coordinator withheld a status entry, which informs consumers of changes"
+            self._add("status", says, at, position)
+
+    def _add(self, code: str, says: str, at: datetime, position: int) -> None:
+        self._counts[code, at.date()] += 1
+        count = self._counts[code, at.date()]
+        if count <= MAX_VIOLATIONS_PER_DAY:
+            more = "; more of this kind on that day are not listed" if count == MAX_VIOLATIONS_PER_DAY else ""
+            self.violations.append(Violation(at=at, code=code, says=says + more, position=position))
+
+
+def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
+    """Return a ceremony without its request's unreadable notes, so that its deadline is the signed expiry.
+
+    Notes can only restrict a request. Anything that is a violation without the notes is therefore also a
+    violation with them, and a coordinator cannot hide a violation behind an unknown field.
+    """
+    if not isinstance(ceremony.notes, Unreadable):
+        return ceremony
+    request = replace(ceremony.request, notes=None)
+    with_request = replace(ceremony.ceremony, request=request)
+    return replace(ceremony, ceremony=with_request, notes=request_notes(request))
+
+
+def _ends_with_rejection(ceremony: CeremonyState) -> bool:
+    return any(isinstance(decision.decision, Rejection) for decision in ceremony.ceremony.decisions[-1:])
+
+
+def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[CeremonyState]:
+    """Return the other open ceremonies that an entry could end.
+
+    Checking every open ceremony after every entry would make the replay take quadratic time.
+    """
+    name = entry.ceremony or ""
+    if after.blocked != before.blocked:
+        return after.open_ceremonies.values()
+    if entry.type is EntryType.COMMIT:
+        affected = affected_by_commit(before.open_ceremonies[name].request, after)
+        return [after.open_ceremonies[digest] for digest in affected]
+    if entry.type is EntryType.STATEMENT and entry.previous is None:
+        replaced = after.open_ceremonies.get(find_superseded(after.open_ceremonies[name].request) or "")
+        return [replaced] if replaced else []
+    return []

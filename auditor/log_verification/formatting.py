@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes requests, statements, and errors for use in audit messages."""
+
+from collections.abc import Collection
+from typing import Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Decision, Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import EndReason, release_name
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.statement_checks import read_statement
+from quorumseal.statements.notes import RequestDeclaration
+from quorumseal.terminal.formatting import count_text, names_text
+
+_REASONS: Final = {
+    "key.blocked": "the key was blocked",
+    "ceremony.expired": "the deadline had passed",
+    "request.expired": "the deadline had passed",
+    "policy.expired": "the policy had expired",
+    "break_glass.quota": "the quota of break-glass releases was used up",
+    "break_glass.report_due": "the report for an earlier break-glass release was overdue",
+    "request.other_bytes": "that version was already approved with different files",
+    "request.already_approved": "that version was already approved",
+    "request.not_allowed": "the policy does not allow its signer to make such a request",
+    "request.waiver": "the policy does not allow the check to be waived",
+    "release.revoked": "the version or its files were revoked",
+    "release.held": "the version or its files were on hold",
+    "hold.repeated": "its signer had already reached the limit of holds on the release",
+    "decision.requester": "the requester's own approval is not allowed",
+    "decision.no_role": "its signer has none of the required roles",
+    "decision.checks": "a required check was missing",
+    "decision.final": "its signer had already rejected the request",
+    "extension.not_allowed": "only the requester can extend the deadline",
+    "extension.too_many": "all deadline extensions were used up",
+    "statement.repeated": "the same statement was already in the log",
+    "request.target_files": "a pattern of one of the product's targets matched no file",
+    "confirmation.mismatch": "the publisher confirmed a different policy or list of outcomes",
+    "cosignature.needless": "its checkpoint is redundant or belongs to a different history",
+}
+
+
+def reason_text(error: QuorumsealError) -> str:
+    """Return a clause that explains why the rules refuse something, followed by the error code."""
+    return f"{_REASONS.get(error.code, 'the rules do not allow it')} [{error.code}]"
+
+
+def ending_text(ending: EndReason | None) -> str:
+    """Return the word that describes how a request ended, or ``still open`` if it has not ended."""
+    words = {None: "still open", EndReason.CANCELLED: "canceled", EndReason.VOID: "invalid"}
+    return "refused for lack of room" if ending is EndReason.NO_ROOM else words.get(ending, str(ending))
+
+
+def request_text(request: Request) -> str:
+    """Describe a request, for example as ``widget@1.0`` or ``the hold on widget@1.0``."""
+    if request.action is Action.RELEASE:
+        return release_name(request)
+    kinds = {Action.REVOKE: "revocation of", Action.HOLD: "hold on"}
+    return f"the {kinds.get(request.action, 'break-glass release of')} {release_name(request)}"
+
+
+def statement_noun(statement: Statement) -> str:
+    """Return the kind of a statement, such as ``approval``, from its type URI."""
+    return statement.TYPE.split("/")[-2]
+
+
+def request_of(statement: Statement) -> str | None:
+    """Return the digest of the request that a statement refers to, or None if there is no such request."""
+    if isinstance(statement, Request):
+        return statement.digest
+    return statement.request if isinstance(statement, Decision | RequestDeclaration) else None
+
+
+def find_request(digest: str | None, history: LogHistory) -> Request | None:
+    """Look up a request in the log by digest. The request's signature was verified when it was stored."""
+    found = history.find(index_keys.statement(digest)) if digest else ()
+    statement = read_statement(read_body(found[0].entry, Envelope).payload) if found else None
+    return statement if isinstance(statement, Request) else None
+
+
+def release_in(statement: Statement, history: LogHistory) -> str | None:
+    """Return the PRODUCT@VERSION that a statement refers to, or None if its request is not in the log."""
+    request = statement if isinstance(statement, Request) else find_request(request_of(statement), history)
+    return None if request is None else release_name(request)
+
+
+def warnings_text(codes: Collection[str]) -> str:
+    """Return the number of warnings, followed by the first few warning codes."""
+    return f"{count_text(len(codes), 'warning')}: {names_text(sorted(codes), limit=4)}"

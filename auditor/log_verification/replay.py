@@ -1,0 +1,225 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Verifies a copy of the log by replaying every entry. Even the auditor's own replica is verified again."""
+
+from collections.abc import Iterable, Iterator
+from datetime import datetime
+from enum import StrEnum
+from typing import Final
+
+from auditor.log_verification.coordinator_violations import ViolationDetector
+from auditor.log_verification.formatting import request_of
+from auditor.log_verification.temporary_store import (
+    AttachmentKind,
+    AttachmentReference,
+    TemporaryStore,
+)
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
+from quorumseal.kernel.log_proofs import load_note_key
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
+from quorumseal.proofs.log.signed_note import open_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay import index_keys
+from quorumseal.replay.log_state import LogState, StagedEntry, apply_note, stage_entry, start_log
+from quorumseal.replay.statement_checks import open_declaration
+from quorumseal.rpc.transfer_files import Item, SplitViewProof
+from quorumseal.rpc.transport import LogPage, split_into_pages
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import (
+    DecisionNotes,
+    Extension,
+    KeyBlock,
+    Receipt,
+    RequestNotes,
+    Unreadable,
+    attachments_of,
+    statement_notes,
+)
+from quorumseal.statements.policy_settings import unblocks_of
+from quorumseal.terminal.screen import open_ended_meter
+
+MAX_SPLIT_VIEW_PROOFS: Final = 8
+"""The number of proofs that are read from one copy. One valid proof is enough, and each can be large."""
+
+
+class AuditIndexKey(StrEnum):
+    """Extra index keys that let queries find unusual statements without rereading every regular release."""
+
+    DECISION = "audit decision"
+    REJECTION = "audit rejection"
+    BREAK_GLASS = "audit break-glass"
+    WAIVER = "audit waiver"
+    LIFT = "audit lift"
+    EXTENSION = "audit extension"
+    RECEIPT = "audit receipt"
+
+
+def signed_by(name_or_key: str) -> str:
+    """Return the index key for all statements by a signer, given the signer's name or a key ID."""
+    return f"audit by {name_or_key}"
+
+
+class SignedLog(Frozen):
+    """One of the organization's logs, up to a checkpoint that was signed with the log's key."""
+
+    origin: str
+    first: int
+    size: int
+    checkpoint: bytes
+
+
+class Replay:
+    """The result of verifying all of an organization's logs and loading them into a temporary store."""
+
+    state: LogState
+
+    def __init__(self, items: Iterable[Item], store: TemporaryStore, *, at: datetime) -> None:
+        """Replay the items of a log export, and raise ``QuorumsealError`` if an agent would refuse the log.
+
+        The replay does not check which organization the log belongs to. The caller must compare the log with
+        a trusted root of trust.
+        """
+        self.store, self.detector, self._at = store, ViolationDetector(store), at
+        self.logs: list[SignedLog] = []
+        self.split_views: list[SplitViewProof] = []
+        """The split-view proofs that came with the log, which have not been verified."""
+        self.blocked_at: dict[str, datetime] = {}
+        self.unblocked_at: dict[str, datetime] = {}
+        self.size = 0
+        self._show_progress = open_ended_meter("Entries replayed")
+        try:
+            for item in items:
+                self._read_item(item)
+        finally:
+            self._show_progress(None)
+        require(self.size > 0, "log.empty")
+        require(self._is_covered, "log.proof")
+        self.detector.inspect_omissions(self.state)
+
+    @property
+    def _is_covered(self) -> bool:
+        """Whether signed checkpoints cover all entries that have been read so far."""
+        return self.size == sum(log.size for log in self.logs)
+
+    def _read_item(self, item: Item) -> None:
+        match item:
+            case LogPage():
+                self._read_page(item)
+            case Attachment():
+                self.store.add_attachment(item)
+            case SplitViewProof() if len(self.split_views) < MAX_SPLIT_VIEW_PROOFS:
+                self.split_views.append(item)
+            case _:
+                pass  # Other items, such as pending proposals, are not part of the log.
+
+    def _read_page(self, page: LogPage) -> None:
+        for data in page.entries:
+            self._read_entry(read_entry(data))
+            self.size += 1
+            self._show_progress(self.size)
+        if page.checkpoint and self.size:
+            state, log = self.state, self.state.policy.log
+            keys = filter(None, [load_note_key(log.key)])
+            require(open_checkpoint(page.checkpoint, log.origin, keys) == state.checkpoint, "log.proof")
+            size = state.size - state.first
+            signed = SignedLog(origin=log.origin, first=state.first, size=size, checkpoint=page.checkpoint)
+            self.logs = [*(signed_log for signed_log in self.logs if signed_log.origin != log.origin), signed]
+
+    def _read_entry(self, entry: Entry) -> None:
+        if not self.size:
+            self.state = start_log(entry, self.store, pinned=None, at=self._at)
+            return
+        before = self.state
+        staged = stage_entry(before, entry, self.store, at=self._at)
+        is_next_log = staged.state.first != before.first
+        require(not is_next_log or self._is_covered, "log.proof")
+        if entry.at > before.witness_state.at:
+            self.detector.inspect_omissions(before)
+        self.state = self._inspect(staged, before).save(self.store)
+        self.detector.track_obligations(entry, before, self.state)
+        for key in self.state.blocked - before.blocked:
+            self.blocked_at.setdefault(key, entry.at)
+            self.unblocked_at.pop(key, None)
+        for key in (before.blocked - self.state.blocked).intersection(unblocks_of(self.state.policy)):
+            self.unblocked_at[key] = entry.at
+
+    def _inspect(self, staged: StagedEntry, before: LogState) -> StagedEntry:
+        """Check an entry for violations, and index it. As in ``advance``, an invalid note has no effect."""
+        entry = staged.entry
+        match entry.type:
+            case EntryType.STATEMENT:
+                ceremony = staged.state.open_ceremonies[entry.ceremony or ""]
+                signed: tuple[Statement, Key] = ceremony.request, ceremony.ceremony.request_key
+                if entry.previous is not None:
+                    latest = ceremony.ceremony.decisions[-1]
+                    signed = latest.decision, latest.key
+                self.detector.inspect_statement(*signed, ceremony, entry, before)
+                self._index(*signed, entry)
+            case EntryType.COMMIT | EntryType.ABORT:
+                self.detector.inspect_ending(entry, before)
+                self.store.cache_ended_ceremony(before.open_ceremonies[entry.ceremony or ""], before.size)
+            case EntryType.NOTE:
+                try:
+                    staged = apply_note(staged, self.store)
+                except QuorumsealError as error:
+                    self.detector.report_invalid_note(error, entry, before)
+                    return staged
+                if {index_keys.COSIGNATURES, index_keys.EARLIER_RELEASES}.isdisjoint(staged.labels):
+                    self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
+            case _:
+                pass  # The kernel has already verified all other entries.
+        return staged
+
+    def _index(self, statement: Statement, key: Key, entry: Entry) -> None:
+        signer, request = statement.signer, request_of(statement)
+        if isinstance(statement_notes(statement), Unreadable):
+            # An honest coordinator accepts rejections and key blocks with any notes. If their unreadable
+            # notes made the audit incomplete, a single member could prevent every audit from succeeding.
+            if isinstance(statement, Rejection | KeyBlock):
+                self.detector.unreadable_objections[signer].append(entry.at)
+            else:
+                self.detector.unreadable[f"notes that {signer} signed"].append(entry.at)
+        for label in (signed_by(signer), signed_by(key.id), *_index_keys_of(statement)):
+            self.store.label(self.size, str(label))
+        for content, digest in _attached_to(statement):
+            reference = AttachmentReference(
+                at=entry.at, signer=signer, request=request, content=content, digest=digest
+            )
+            self.store.add_reference(reference)
+
+    def pages(self) -> Iterator[LogPage]:
+        """Yield all logs as pages whose boundaries depend only on the entries, so they are reproducible."""
+        for log in self.logs:
+            entries = self.store.entries(log.first, log.first + log.size)
+            yield from split_into_pages(log.origin, entries, log.checkpoint, is_last=log is self.logs[-1])
+
+
+def _index_keys_of(statement: Statement) -> list[AuditIndexKey]:
+    request = statement if isinstance(statement, Request) else None
+    applies = {
+        AuditIndexKey.DECISION: isinstance(statement, Decision),
+        AuditIndexKey.REJECTION: isinstance(statement, Rejection),
+        AuditIndexKey.EXTENSION: isinstance(statement, Extension),
+        AuditIndexKey.RECEIPT: isinstance(statement, Receipt),
+        AuditIndexKey.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
+        AuditIndexKey.WAIVER: request is not None and bool(request.waivers),
+        AuditIndexKey.LIFT: request is not None and bool(request.lifts),
+    }
+    return [index_key for index_key in AuditIndexKey if applies[index_key]]
+
+
+def _attached_to(statement: Statement) -> Iterator[tuple[AttachmentKind, str | None]]:
+    notes = statement_notes(statement)
+    if isinstance(notes, RequestNotes):
+        yield from ((AttachmentKind.EVIDENCE, evidence.attachment) for evidence in notes.evidence)
+        texts = [notes.reason]
+    elif isinstance(notes, DecisionNotes):
+        if notes.findings or isinstance(statement, Approval):
+            yield AttachmentKind.FINDINGS, notes.findings
+        texts = [notes.reason]
+    else:
+        texts = [*attachments_of(statement)]
+    yield from ((AttachmentKind.TEXT, digest) for digest in texts if digest)

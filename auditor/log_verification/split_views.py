@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Detects split views by comparing the audited log with files that other people received.
+
+In a split-view attack, the coordinator shows different histories to different people. Log exports, bundles,
+status files, and split-view proofs all contain checkpoints that were signed with the log's key. If a
+checkpoint from another person's file contradicts the audited log, the coordinator has signed two histories.
+"""
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from datetime import timedelta
+
+from auditor.log_verification.context import AuditContext
+from auditor.log_verification.coordinator_violations import Violation
+from auditor.log_verification.formatting import request_text
+from auditor.log_verification.replay import SignedLog
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES, read_file, read_payload
+from quorumseal.kernel.log_proofs import InclusionProof, load_note_key
+from quorumseal.kernel.status_file import Status, StatusFile, open_status
+from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.proofs.log.merkle import leaf_hash, verify_inclusion
+from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.replay import index_keys
+from quorumseal.replay.outcome_list import outcome_of
+from quorumseal.rpc.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
+from quorumseal.system.files import read_bytes
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.untrusted_text import shell_quote
+
+
+def check_split_view_proofs(audit: AuditContext, proofs: Iterable[SplitViewProof], name: str) -> None:
+    """Record each valid proof as a violation, and each invalid proof as a gap in the audit.
+
+    ``name`` identifies the file that the proofs came from, for use in messages.
+    """
+    for proof in proofs:
+        if not any(_record_split_view(audit, log, proof) for log in audit.replay.logs):
+            audit.gaps.append(f"The split-view proof in {name} is not valid")
+
+
+def _record_split_view(audit: AuditContext, log: SignedLog, proof: SplitViewProof) -> bool:
+    """Return whether a split-view proof is valid for a log, and if so, record the violation.
+
+    A split view has no reliable date, so it is reported regardless of the audit period.
+    """
+    keys = _keys_of(audit, log)
+    try:
+        check_split_view_proof(proof, log.origin, keys)
+    except QuorumsealError:
+        return False
+    says = f"Split view: the log's key has signed two histories of {log.origin}"
+    try:
+        check_split_view_proof(proof, log.origin, keys[-1:])
+    except QuorumsealError:
+        says += ". That key has since been replaced, so anyone who still has it could have done this"
+    if says not in audit.split_views:
+        audit.split_views[says] = proof
+        audit.violations.append(Violation(at=audit.at, code="fork", says=says))
+    return True
+
+
+def _keys_of(audit: AuditContext, log: SignedLog) -> list[PublicKey]:
+    """Return all keys that a log has used, oldest first."""
+    listed = (policy.policy.log for policy in audit.policies())
+    keys = {config.key: None for config in listed if config.origin == log.origin}
+    return [loaded for key in keys if (loaded := load_note_key(key))]
+
+
+def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
+    """Compare another verified copy of the log with the audited log.
+
+    The shorter log must be a prefix of the longer log.
+    """
+    check_split_view_proofs(audit, other.replay.split_views, name)
+    ours = {log.origin: log for log in audit.replay.logs}
+    for theirs in other.replay.logs:
+        own = ours.get(theirs.origin)
+        if own is None:
+            audit.gaps.append(f"{name} contains a log that is missing from this copy")
+        elif theirs.size <= own.size:
+            _compare_checkpoint(audit, audit, own, theirs.checkpoint, theirs.size)
+        elif _compare_checkpoint(audit, other, theirs, own.checkpoint, own.size):
+            audit.gaps.append(f"{name} has newer entries than this copy, so audit that file too")
+    lineages = audit.state.policy.lineage, other.state.policy.lineage
+    if any(one != another for one, another in zip(*lineages, strict=False)):
+        says = f"The policy administrators signed two conflicting policy histories; {name} has the other one"
+        audit.violations.append(Violation(at=audit.at, code="policy-fork", says=says))
+
+
+def _compare_checkpoint(
+    audit: AuditContext, longer: AuditContext, log: SignedLog, note: bytes, size: int
+) -> bool:
+    """Return whether a signed checkpoint matches a prefix of a longer log.
+
+    A mismatch is recorded as a split view, which means that the coordinator signed two different histories.
+    """
+    tree = longer.trees.of(log.first)
+    past = tree.frontier(size)
+    if note.startswith(Checkpoint(log.origin, size, past.root()).text.encode()):
+        return True
+    leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_SPLIT_VIEW_LEAVES)))
+    proof = SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
+    if not any(_record_split_view(audit, signed_log, proof) for signed_log in audit.replay.logs):
+        says = f"Split view: two histories of {log.origin} were signed, but no shareable proof could be built"
+        audit.violations.append(Violation(at=audit.at, code="fork", says=says))
+    return False
+
+
+def compare_document(audit: AuditContext, path: str) -> None:
+    """Compare a bundle or a status file with this log, and add any violations or gaps to the audit."""
+    data, name = read_bytes(path, MAX_DOCUMENT_BYTES), shell_quote(path)
+    try:
+        with suppress(QuorumsealError):
+            bundle = read_file(data, Bundle)
+            return _compare_proofs(audit, bundle.entries[-1].data, bundle.proofs, name)
+        status = read_payload(read_file(data, StatusFile).status.payload, Status)
+        hidden = list(_find_hidden(audit, data))
+    except QuorumsealError as error:
+        reason = (
+            f"{name} is not a pack, log export, bundle, or status file of {audit.state.root.organisation}"
+        )
+        raise UserFacingError(error.code, reason, "Check the file that you gave to --against.") from None
+    _compare_proofs(audit, status.entry.data, status.proofs, name)
+    if hidden:
+        says = f"{name} omits {names_text(hidden)}, which the log already contained when the file was signed"
+        audit.violations.append(Violation(at=status.signed_at, code="hidden", says=says))
+    return None
+
+
+def _compare_proofs(audit: AuditContext, entry: bytes, proofs: Iterable[InclusionProof], name: str) -> None:
+    gap = f"{name} has no checkpoint of this log that covers its entry"
+    for proof in proofs:
+        for log in audit.replay.logs:
+            with suppress(QuorumsealError):
+                seen = open_checkpoint(proof.checkpoint, log.origin, _keys_of(audit, log))
+                verify_inclusion(leaf_hash(entry), proof.index, seen.size, proof.inclusion, seen.root)
+                if seen.size <= log.size:
+                    _compare_checkpoint(audit, audit, log, proof.checkpoint, seen.size)
+                    gap = ""
+                elif gap:
+                    gap = f"{name} is from a longer log; this copy is outdated, truncated, or another history"
+    if gap:
+        audit.gaps.append(gap)
+
+
+def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
+    """Yield the revocations that a status file omits even though they were logged before it was signed."""
+    root, ever = audit.state.signed.root_digests[0], timedelta.max
+    trust = TrustFile(
+        organisation="", root=root, status_required=False, max_signed_age=ever, max_witnessed_age=ever
+    )
+    status = open_status(data, trust)
+    signed_at = status.signed_at - MAX_CLOCK_SKEW
+    for ceremony in audit.ceremonies(index_keys.revocations()):
+        outcome, commit = outcome_of(ceremony), ceremony.chain[-1].entry
+        is_active = outcome.revocation is not None and outcome.revocation.is_active_at(status.signed_at)
+        if is_active and commit.at < signed_at and outcome not in status.revocations:
+            yield request_text(ceremony.request)
+    earlier = [policy.policy for policy in audit.policies() if policy.entry.at < signed_at]
+    published = {key.id for key in status.policy.revoked_keys}
+    for key in (key.id for policy in earlier[-1:] for key in policy.revoked_keys if key.id not in published):
+        yield f"a revoked key of {audit.owners[key][0]}" if key in audit.owners else "a revoked key"

@@ -1,0 +1,267 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes and verifies audit packs.
+
+An audit pack is a directory that contains the whole log and the reports for one period. The pack itself is
+not signed. A pack's files are a deterministic function of its log, its attachments, and its manifest, so a
+pack is verified by regenerating it and comparing every byte.
+
+The pack also contains static web pages if the dashboard add-on, which renders the pages, is installed.
+"""
+
+import hashlib
+import json
+import os
+from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Annotated, Final, TextIO
+
+from auditor.log_verification.context import AuditContext, Period
+from auditor.log_verification.temporary_store import AttachmentKind
+from auditor.queries.catalog import QUERIES, SAMPLE
+from auditor.queries.releases_report import (
+    describe_release,
+    draw_sample,
+    record_of,
+    releases_in,
+)
+from auditor.queries.rows import AuditRow, write_csv
+from auditor.queries.summary import (
+    LIMITS,
+    AuditSummary,
+    find_gaps,
+    run_exception_queries,
+    summarize,
+    summary_json,
+    verdict_of,
+)
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import plain
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
+from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.replay import index_keys
+from quorumseal.rpc.transfer_files import Item, read_transfer_file, write_transfer_file
+from quorumseal.rules.bundle_builder import bundle_name, make_bundle
+from quorumseal.system.files import check_usable_names, open_regular_file, read_bytes, reading
+from quorumseal.terminal.screen import count_meter
+from quorumseal.terminal.untrusted_text import shell_quote
+
+if TYPE_CHECKING:
+    from auditor.pack_pages import AuditNote
+
+MANIFEST: Final = "manifest.json"
+CHECKSUMS: Final = "SHA256SUMS"
+LOG: Final = "log.transfer"
+SPLIT_VIEWS: Final = "split-views.transfer"
+PAGES: Final = "pages"
+MAX_SAMPLE_SIZE: Final = 10_000
+_MAX_UNEXPECTED_FILES: Final = 100
+
+
+class SampleSpec(JsonObject):
+    """The seed and size that select a reproducible sample of releases."""
+
+    seed: str
+    size: Annotated[int, Bounds(1, MAX_SAMPLE_SIZE)]
+
+
+class PackManifest(Document):
+    """The options that a pack was exported with, which are needed to regenerate the pack."""
+
+    TYPE = "https://quorumseal.dev/audit-pack/v1"
+
+    period: Inline[Period]
+    sample: SampleSpec | None = None
+    pages: bool | None = None
+    """True if the pack contains web pages, which requires the dashboard add-on."""
+
+
+class SizeOption:
+    """The option that ``add_size_option`` adds."""
+
+    size: int
+
+
+class PackPageWriter:
+    """Writes the web pages of an audit pack into one directory."""
+
+    def __init__(self, audit: AuditContext, directory: Path) -> None:
+        from auditor.pack_pages import AuditNote, PackPages
+
+        self._audit, self._directory, self._note = audit, directory, AuditNote
+        self._pages = PackPages(audit.state, audit.store)
+        directory.mkdir()
+
+    def add(self, record: ReleaseRecord) -> None:
+        """Write the page for one release."""
+        name, content = self._pages.draw_release(record)
+        (self._directory / name).write_bytes(content)
+
+    def finish(self, summary: AuditSummary) -> None:
+        """Write the summary page and all other remaining files, after the last release has been added."""
+
+        def note(row: AuditRow) -> "AuditNote":
+            release = self._pages.find_row(str(row.cells.get("release", "")))
+            return self._note(
+                at=row.at, mark=row.mark, says=row.says, details=row.details, wrote=row.wrote, release=release
+            )
+
+        audit, changes = self._audit, [*map(note, summary.changes)]
+        notes = {QUERIES[name][0].heading: [*map(note, rows)] for name, rows in summary.exceptions.items()}
+        verdict, gaps = verdict_of(summary, audit), find_gaps(audit)
+        for name, content in self._pages.draw_rest(
+            audit.period_text, verdict, notes, changes=changes, gaps=gaps, limits=LIMITS
+        ):
+            (self._directory / name).write_bytes(content)
+
+
+def find_page_writer(audit: AuditContext, directory: Path) -> PackPageWriter | None:
+    """Return a writer for a pack's web pages, or None if they cannot be rendered."""
+    try:
+        return PackPageWriter(audit, directory)
+    except ModuleNotFoundError:  # The dashboard add-on or its template library is not installed.
+        return None
+
+
+def add_size_option(parser: ArgumentParser) -> None:
+    """Add the ``--size`` option, which sets the number of releases in a sample."""
+    parser.add_argument("--size", type=_read_size, default=5, metavar="N", help="sample size (default: 5)")
+
+
+def _read_size(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and 1 <= int(text[:9]) <= MAX_SAMPLE_SIZE):
+        raise ArgumentTypeError(f"expected a number from 1 to {MAX_SAMPLE_SIZE}")
+    return int(text[:9])
+
+
+def read_manifest(directory: str) -> PackManifest:
+    """Read a pack's manifest, or raise ``UserFacingError`` if the directory is not a supported pack."""
+    try:
+        return read_file(read_bytes(str(Path(directory, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
+    except QuorumsealError:
+        reason = f"{shell_quote(directory)} is not a supported audit pack: its {MANIFEST} cannot be read"
+        raise UserFacingError("pack.unknown", reason, "Specify a directory from audit export.") from None
+
+
+def read_pack(directory: str) -> Iterator[Item]:
+    """Yield a pack's log pages, attachments, and split-view proofs, without verifying them."""
+    yield from read_transfer_file(str(Path(directory, LOG)))
+    if os.path.lexists(forks := Path(directory, SPLIT_VIEWS)):
+        yield from read_transfer_file(str(forks))
+
+
+def write_pack(
+    audit: AuditContext, sample: SampleSpec | None, directory: Path, *, with_pages: bool = True
+) -> AuditSummary:
+    """Write an audit pack into an empty directory, and return its summary.
+
+    The caller must not have run any queries on ``audit``, because the pack would then include the attachments
+    that those queries used, and could not be reproduced.
+    """
+    results = run_exception_queries(audit)
+    summary = summarize(audit, results)
+    pages = find_page_writer(audit, directory / PAGES) if with_pages else None
+    manifest = PackManifest(period=audit.period, sample=sample, pages=None if pages is None else True)
+    _write(directory / MANIFEST, [write_file(manifest).decode()])
+    _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
+    releases = _write_records(audit, directory / "records.jsonl", summary.releases, pages)
+    known = {**results, "releases": releases}
+    for name, (query, run_query) in QUERIES.items():
+        rows = known[name] if name in known else run_query(audit)
+        _write(directory / "tables" / f"{name}.csv", write_csv(query.columns.split(), rows))
+    if pages is not None:
+        pages.finish(summary)
+    if sample is not None:
+        drawn = draw_sample(audit, sample.seed, sample.size)
+        _write(directory / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
+    for ceremony in audit.committed(audit.ceremonies(index_keys.COMMITS)):
+        if ceremony.is_witnessed:
+            # A version can have two bundles with the same file name. `verify` finds a bundle by that name, so
+            # put each bundle in its own directory instead of renaming it.
+            bundle = write_file(make_bundle(ceremony, audit.store, audit.trees.prove))
+            parent = directory / "bundles" / str(ceremony.chain[-1].position)
+            check_usable_names([bundle_name(ceremony)])
+            _write(parent / bundle_name(ceremony), [bundle.decode()])
+    for reference in audit.store.references():
+        is_evidence = reference.content is AttachmentKind.EVIDENCE
+        if is_evidence and reference.digest and audit.period.has(reference.at):
+            for digest, attachment in audit.attachments([reference.digest]).items():
+                # Name the file by its digest, because the requester's file name could allow path traversal.
+                (directory / "evidence").mkdir(exist_ok=True)
+                (directory / "evidence" / digest.partition(":")[2]).write_bytes(attachment.content)
+    write_transfer_file(str(directory / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
+    if audit.split_views:
+        write_transfer_file(str(directory / SPLIT_VIEWS), audit.split_views.values())
+    sums = [f"{_hash(directory / name)}  {name}\n" for name in sorted(_list_files(directory))]
+    _write(directory / CHECKSUMS, sums)
+    return summary
+
+
+def _write_records(
+    audit: AuditContext, path: Path, total: int, pages: PackPageWriter | None
+) -> Iterator[AuditRow]:
+    """Write each release's record and yield its table row, so that each record is built only once."""
+    show = count_meter("Writing records")
+    with _create(path) as file:
+        for done, release in enumerate(releases_in(audit), 1):
+            record = record_of(release, audit)
+            file.write(json.dumps(plain(record)) + "\n")
+            if pages is not None:
+                pages.add(record)
+            yield describe_release(release, record, audit)
+            show(done, total)
+
+
+def _write(path: Path, pieces: Iterable[str]) -> None:
+    with _create(path) as file:
+        file.writelines(pieces)
+
+
+def _create(path: Path) -> TextIO:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    return path.open("x", encoding="utf-8", newline="")
+
+
+def find_pack_differences(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary]:
+    """Regenerate the pack that ``audit`` was loaded from, and compare the result with the pack's files.
+
+    Returns:
+        A message for each missing, unexpected, or modified file, and the regenerated summary.
+    """
+    with reading(directory), TemporaryDirectory(prefix="quorumseal-") as scratch:
+        rebuilt, given = Path(scratch), Path(directory)
+        manifest = read_manifest(directory)
+        summary = write_pack(audit, manifest.sample, rebuilt, with_pages=bool(manifest.pages))
+        if manifest.pages and not (rebuilt / PAGES).exists():
+            reason = f"Cannot verify the web pages in {shell_quote(directory)} without the dashboard add-on"
+            raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the dashboard add-on.")
+        expected = sorted(_list_files(rebuilt))
+        known = set(expected)
+        unexpected = islice((name for name in _list_files(given) if name not in known), _MAX_UNEXPECTED_FILES)
+        differences = [f"{shell_quote(name)} does not belong in the pack" for name in sorted(unexpected)]
+        for name in expected:
+            path = given / name
+            if path.is_symlink() or not path.is_file():
+                differences.append(f"{name} is missing")
+            elif path.stat().st_size != (rebuilt / name).stat().st_size or _hash(path) != _hash(
+                rebuilt / name
+            ):
+                differences.append(f"{name} does not match the log")
+    return differences, summary
+
+
+def _list_files(directory: Path, depth: int = 2) -> Iterator[str]:
+    """Yield the relative paths of a pack's files, without following links or descending below ``depth``."""
+    for path in directory.iterdir():
+        if depth and path.is_dir() and not path.is_symlink():
+            yield from (f"{path.name}/{file}" for file in _list_files(path, depth - 1))
+        else:
+            yield path.name
+
+
+def _hash(path: Path) -> str:
+    with open_regular_file(str(path), follow_link=False) as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()

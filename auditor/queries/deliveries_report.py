@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The query for what publishers reported, and for revoked or held releases that reached a target.
+
+The query starts from the receipts, so removing a target from the policy does not hide its deliveries. Failed
+and refused attempts are normal, and are not exceptions.
+"""
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from auditor.log_verification.context import AuditContext
+from auditor.log_verification.replay import AuditIndexKey
+from auditor.queries.rows import AuditRow
+from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import receipt_text
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import revocations_of
+from quorumseal.rules.delivery import DeliveryState, deliveries_of, may_be_at_target
+from quorumseal.rules.release_validity import applicable_revocations
+from quorumseal.statements.notes import DeliveryOutcome, Receipt
+
+
+def list_deliveries(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for the result of each attempt, and for each revoked release that was not withdrawn."""
+    for ceremony in audit.ceremonies(AuditIndexKey.RECEIPT):
+        rows = (*_results(ceremony, audit), *_not_withdrawn(ceremony, audit))
+        yield from (row for row in rows if audit.period.has(row.at))
+
+
+def _results(ceremony: CeremonyState, audit: AuditContext) -> Iterator[AuditRow]:
+    started: dict[str, Receipt] = {}
+    for logged in ceremony.declared:
+        if not isinstance(receipt := logged.declaration, Receipt):
+            continue
+        if receipt.outcome is DeliveryOutcome.STARTED:
+            started[receipt.target] = receipt
+            continue
+        start, severity, says = started.pop(receipt.target, receipt), Severity.CLAIM, receipt_text(receipt)
+        # An honest publisher can log "started" just after a revocation, but it then checks and refuses.
+        # A failure without a start happened during the download, before the target was contacted.
+        has_run = receipt.outcome is DeliveryOutcome.FAILED and start is not receipt
+        if (has_run or receipt.outcome is DeliveryOutcome.DELIVERED) and _was_stopped(ceremony, start, audit):
+            severity, says = Severity.CRITICAL, f"{says}, which started after a revocation or during a hold"
+        says = f"{ceremony.release}: {receipt.signer} {says}"
+        yield _row(ceremony, receipt, logged.at, severity, says, receipt.outcome)
+
+
+def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditContext) -> bool:
+    """Return whether the log already showed the release as revoked or on hold when it recorded a receipt."""
+    request, (logged,) = ceremony.request, audit.store.find(index_keys.statement(receipt.digest))
+    stops = audit.store.find(index_keys.revocations(request.product))
+    later = {stop.entry.digest for stop in stops if stop.position > logged.position}
+    outcomes = revocations_of(audit.state, audit.store, request.product)
+    earlier = (outcome for outcome in outcomes if outcome.commit not in later)
+    return bool(applicable_revocations(request, earlier, at=logged.entry.at))
+
+
+def _not_withdrawn(ceremony: CeremonyState, audit: AuditContext) -> Iterator[AuditRow]:
+    request, store = ceremony.request, audit.store
+    stops = applicable_revocations(request, revocations_of(audit.state, store, request.product), at=audit.at)
+    if not (revoked := {stop.commit for stop in stops if stop.revocation and stop.revocation.until is None}):
+        return
+    entries = (stored.entry for stored in store.find(index_keys.revocations(request.product)))
+    revoked_at = min((entry.at for entry in entries if entry.digest in revoked), default=audit.at)
+    deliveries = deliveries_of(ceremony, audit.state, store, at=audit.at)
+    withdrawn = {delivery.target.name for delivery in deliveries if delivery.state is DeliveryState.WITHDRAWN}
+    receipts = ceremony.declarations(Receipt)
+    for target, last in {receipt.target: receipt for receipt in receipts}.items():
+        outcomes = [receipt.outcome for receipt in receipts if receipt.target == target]
+        # The last receipt matters if the policy no longer has the target.
+        if may_be_at_target(outcomes) and not (
+            target in withdrawn or last.outcome is DeliveryOutcome.WITHDRAWN
+        ):
+            says = f"{ceremony.release} was revoked, but no publisher reported withdrawing it from {target}"
+            yield _row(ceremony, last, revoked_at, Severity.CRITICAL, says, "still-at-target")
+
+
+def _row(
+    ceremony: CeremonyState, receipt: Receipt, at: datetime, mark: Severity, says: str, outcome: str
+) -> AuditRow:
+    cells = {"release": ceremony.release, "target": receipt.target, "publisher": receipt.signer}
+    return AuditRow(at=at, mark=mark, says=says, cells={**cells, "outcome": str(outcome)})

@@ -1,0 +1,279 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Queries for the coordinator's rule violations, and for exceptions such as break-glass releases."""
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from auditor.log_verification.context import AuditContext
+from auditor.log_verification.formatting import ending_text, find_request, request_text
+from auditor.log_verification.replay import AuditIndexKey
+from auditor.log_verification.temporary_store import AttachmentKind, AttachmentReference
+from auditor.queries.rows import AuditRow, key_kinds_text, texts
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Sha256
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.key_kinds import KeyKind
+from quorumseal.record.severity import Severity
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.notes import Extension, Report, Unreadable, find_ticket
+from quorumseal.statements.policy_settings import settings_of
+from quorumseal.terminal.csv_output import Cell
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.times import time_text
+
+
+def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each rule violation by the coordinator."""
+    for violation in audit.violations:
+        cells = {"code": violation.code, "position": violation.position}
+        yield AuditRow(at=violation.at, mark=Severity.CRITICAL, says=violation.says, cells=cells)
+
+
+def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each missing text or findings attachment.
+
+    A missing text is only a warning, because texts can be erased on purpose. Missing findings are critical,
+    because without them no one can tell which warnings an approver saw.
+    """
+    for reference in audit.store.references():
+        if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
+            continue
+        if reference.content is AttachmentKind.FINDINGS:
+            severity, noun = Severity.CRITICAL, "findings"
+            is_missing = MISSING_FINDINGS in findings_of(reference, audit)
+        else:
+            severity, noun = Severity.WARNING, "comments"
+            is_missing = not audit.attachments([reference.digest or ""])
+        if is_missing:
+            request = find_request(reference.request, audit.store)
+            about = request_text(request) if request else "a block"
+            yield AuditRow(
+                at=reference.at,
+                mark=Severity.UNKNOWN if audit.is_omitted(reference.digest) else severity,
+                says=f"{reference.signer}'s {noun} on {about} are missing or unreadable",
+                cells={
+                    "subject": about,
+                    "signer": reference.signer,
+                    "type": str(reference.content),
+                    "digest": reference.digest,
+                },
+            )
+
+
+def findings_of(reference: AttachmentReference, audit: AuditContext) -> tuple[Finding, ...]:
+    """Return the findings that a reference points to, or ``MISSING_FINDINGS`` if they are unavailable."""
+    return AttachmentSet(audit.attachments([reference.digest or ""])).read_findings(reference.digest)
+
+
+def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each break-glass request, with the status of its ratification and incident report."""
+    for ceremony in audit.ceremonies(AuditIndexKey.BREAK_GLASS):
+        if not audit.period.has(_date_of(ceremony)):
+            continue
+        reports = [logged for logged in ceremony.declared if isinstance(logged.declaration, Report)]
+        ratified_at = _find_ratification(ceremony, audit)
+        reported_at = reports[0].at if reports else None
+        if ceremony.is_committed:
+            ratification = _ratification_status(ceremony, ratified_at, audit)
+            report = _report_status(ceremony, reported_at, audit)
+            severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
+            duties = f"{ratification[1]}; {report[1]}"
+            says = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
+        else:
+            ended = f"{'was' if ceremony.ending else 'is'} {ending_text(ceremony.ending)}"
+            is_rejected = ceremony.ending is EndReason.REJECTED
+            by = f" by {names_text(sorted(ceremony.objectors))}" if is_rejected else ""
+            severity = Severity.WARNING
+            says = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}{by}"
+        written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
+        row = describe_ceremony(
+            ceremony,
+            audit,
+            says,
+            severity,
+            end_reason=str(ceremony.ending or "open"),
+            ratified_at=ratified_at,
+            reported_at=reported_at,
+            report=written[0][1] if written else None,
+        )
+        quotes = (f"{name} reports: {text}" for name, text in written[:1] if text)
+        yield replace(row, wrote=(*row.wrote, *quotes))
+
+
+def _find_ratification(ceremony: CeremonyState, audit: AuditContext) -> datetime | None:
+    """Return when a break-glass release was ratified by a regular approval of the same version and files."""
+    request, after = ceremony.request, ceremony.chain[-1].position
+    for other in (
+        ceremonies_of(audit.store, request.product, request.version) if ceremony.is_committed else ()
+    ):
+        is_full = other.is_committed and other.request.action is Action.RELEASE
+        has_same_artifacts = {*other.request.artifacts} == {*request.artifacts}
+        if is_full and other.chain[-1].position > after and has_same_artifacts:
+            return other.ended_at
+    return None
+
+
+def _ratification_status(
+    ceremony: CeremonyState, ratified_at: datetime | None, audit: AuditContext
+) -> tuple[Severity, str]:
+    until = ceremony.ceremony.until or audit.at
+    if ratified_at is not None:
+        return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had expired"
+    if validity_of(ceremony, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
+        return Severity.WARNING, "later revoked"
+    return (
+        (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.CRITICAL, "never ratified")
+    )
+
+
+def _report_status(
+    ceremony: CeremonyState, reported_at: datetime | None, audit: AuditContext
+) -> tuple[Severity, str]:
+    """Return the severity and status of a break-glass release's incident report.
+
+    The deadline comes from the policy at the time of the release, so a later policy cannot extend it.
+    """
+    settings = settings_of(ceremony.ceremony.policy)
+    if isinstance(settings, Unreadable):
+        status = "no incident report" if reported_at is None else "incident report submitted"
+        return Severity.WARNING, f"{status} (this version cannot read when the report was due)"
+    due = _date_of(ceremony) + settings.report_within
+    if reported_at is not None:
+        return Severity.WARNING, f"incident report submitted{'' if reported_at < due else ' late'}"
+    if audit.at < due:
+        return Severity.WARNING, "no incident report yet"
+    return Severity.CRITICAL, "incident report overdue"
+
+
+def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each request that was approved with waived checks."""
+    for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.WAIVER)):
+        checks = tuple(sorted(ceremony.request.waivers))
+        what = f"{request_text(ceremony.request)} with a waiver for {names_text(checks)}"
+        says = f"{_approvers_text(ceremony)} approved {what}"
+        yield describe_ceremony(ceremony, audit, says, checks=checks)
+
+
+def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each approved release that lifted a hold or a revocation."""
+    for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.LIFT)):
+        stops = audit.store.find(index_keys.revocations(ceremony.request.product))
+        requests = {stored.entry.digest: find_request(stored.entry.ceremony, audit.store) for stored in stops}
+        named = (requests.get(lifted) for lifted in sorted(ceremony.request.lifts))
+        lifted = tuple(request_text(request) if request else "an entry not in this log" for request in named)
+        what = f"{ceremony.release}, which lifted {names_text(lifted)}"
+        says = f"{_approvers_text(ceremony)} approved {what}"
+        yield describe_ceremony(ceremony, audit, says, lifted=lifted)
+
+
+def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each version that was approved after someone had rejected it.
+
+    A rejection ends only one request, so the requester can submit another and ask different approvers.
+    That is an exception if any rejected file is approved. Replacing the files is the normal way to respond.
+    """
+    ceremonies = audit.ceremonies(AuditIndexKey.REJECTION)
+    rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
+    for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
+        objectors, rejected_files = set[str](), set[Sha256]()
+        for ceremony in ceremonies_of(audit.store, product, version):
+            if not ceremony.request.action.releases:
+                continue
+            files = {subject.digest for subject in ceremony.request.artifacts}
+            objectors |= ceremony.objectors
+            rejected_files |= files if ceremony.objectors else set()
+            if objectors and ceremony.is_committed:
+                is_same = bool(files & rejected_files)
+                if audit.period.has(_date_of(ceremony)):
+                    who = tuple(sorted(objectors))
+                    what = f"{request_text(ceremony.request)}, which {names_text(who)} had rejected"
+                    says = (
+                        f"{_approvers_text(ceremony)} approved {what}{'' if is_same else ' with other files'}"
+                    )
+                    severity = Severity.WARNING if is_same else Severity.FACT
+                    yield describe_ceremony(
+                        ceremony, audit, says, severity, rejected_by=who, same_files=is_same
+                    )
+                if is_same:  # Otherwise, approving other files first would hide a later exception.
+                    objectors, rejected_files = set(), set()
+
+
+def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each extension of a request's deadline."""
+    for ceremony in audit.ceremonies(AuditIndexKey.EXTENSION):
+        for declaration in ceremony.declared:
+            if isinstance(statement := declaration.declaration, Extension) and audit.period.has(
+                declaration.at
+            ):
+                deadline = f"the deadline for {request_text(ceremony.request)}"
+                says = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
+                cells: dict[str, Cell] = {
+                    "release": ceremony.release,
+                    "signer": statement.signer,
+                    "deadline": statement.deadline,
+                }
+                yield AuditRow(at=declaration.at, says=says, cells=cells)
+
+
+def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each approved hold or revocation."""
+    for ceremony in audit.committed(audit.ceremonies(index_keys.revocations())):
+        until = ceremony.ceremony.until
+        what = f"revoked {ceremony.release}"
+        if until is not None:
+            what = f"put {ceremony.release} on hold until {time_text(until)}"
+        yield describe_ceremony(ceremony, audit, f"{_approvers_text(ceremony)} {what}", until=until)
+
+
+def describe_ceremony(
+    ceremony: CeremonyState,
+    audit: AuditContext,
+    says: str,
+    severity: Severity = Severity.WARNING,
+    /,
+    **cells: Cell,
+) -> AuditRow:
+    """Build a row about a ceremony, with the standard cells for its request and any additional ``cells``."""
+    reason = UNREADABLE_TEXT if isinstance(ceremony.notes, Unreadable) else audit.text(ceremony.notes.reason)
+    return AuditRow(
+        at=_date_of(ceremony),
+        mark=severity,
+        says=says,
+        wrote=texts(reason and f"{ceremony.request.signer}: {reason}", find_ticket(ceremony.request)),
+        cells={
+            "release": ceremony.release,
+            "action": str(ceremony.request.action),
+            "requester": _requester(ceremony),
+            "approvers": _approvers(ceremony),
+            "key_kinds": key_kinds_text(
+                (signed.decision.signer, KeyKind.of(signed.key))
+                for signed in ceremony.ceremony.decisions
+                if isinstance(signed.decision, Approval)
+            ),
+            "reason": reason,
+            "ticket": find_ticket(ceremony.request),
+            **cells,
+        },
+    )
+
+
+def _date_of(ceremony: CeremonyState) -> datetime:
+    return ceremony.ended_at or ceremony.chain[0].entry.at
+
+
+def _requester(ceremony: CeremonyState) -> str:
+    return ceremony.request.on_behalf_of or ceremony.request.signer
+
+
+def _approvers(ceremony: CeremonyState) -> tuple[str, ...]:
+    decisions = (decision.decision for decision in ceremony.ceremony.decisions)
+    return tuple(sorted({decision.signer for decision in decisions if isinstance(decision, Approval)}))
+
+
+def _approvers_text(ceremony: CeremonyState) -> str:
+    return names_text(_approvers(ceremony))

@@ -1,0 +1,254 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Queries for lost or stolen keys, and for everything that a signer or a key has signed."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Set
+from datetime import datetime
+from itertools import takewhile
+
+from auditor.log_verification.context import AuditContext
+from auditor.log_verification.formatting import request_of, request_text, statement_noun
+from auditor.log_verification.replay import signed_by
+from auditor.queries.rows import AuditRow, texts
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.tally import count
+from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.key_and_release_history import offline_key_ids
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.release_record import ReleaseState
+from quorumseal.record.severity import Severity
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.key_blocks import all_blocks
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.policy_lookup import is_planned_log
+from quorumseal.replay.statement_checks import read_statement
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.policy_settings import blocks_of
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.times import day_text, time_text
+from quorumseal.terminal.untrusted_text import shell_quote
+
+
+class KeyIncident(Frozen):
+    """The history of a key that was blocked or revoked, or that someone asked to block."""
+
+    owner: str
+    asked_at: datetime | None = None
+    blockers: frozenset[str] = frozenset()
+    reason: str | None = None
+    """The digest of the attachment with the first reason that was given for blocking the key."""
+    blocked_at: datetime | None = None
+    unblocked_at: datetime | None = None
+    """Set only if the key was not blocked again afterward."""
+    revoked_at: datetime | None = None
+    good_until: str | None = None
+
+
+def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each lost or stolen key.
+
+    Keys that were lost together, such as on one laptop, share a row.
+    """
+    together: dict[tuple[str, datetime | None], dict[str, KeyIncident]] = defaultdict(dict)
+    for key, incident in _find_incidents(audit).items():
+        together[incident.owner, incident.asked_at or incident.revoked_at][key] = incident
+    for incidents in together.values():
+        # An agent key may have been removed instead of revoked, so describe the key with the worst outcome.
+        incident = max(incidents.values(), key=_severity)
+        milestones = (incident.asked_at, incident.blocked_at, incident.unblocked_at, incident.revoked_at)
+        times = [instant for instant in milestones if instant]
+        if within := [instant for instant in times if audit.period.has(instant)]:
+            yield _describe(incident, incidents.keys(), within[0], audit)
+
+
+def _severity(incident: KeyIncident) -> tuple[bool, bool, bool]:
+    return bool(incident.revoked_at), bool(incident.blocked_at), not incident.unblocked_at
+
+
+def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
+    incidents: dict[str, KeyIncident] = {}
+    for logged, block in all_blocks(audit.store):
+        for key in sorted(block.keys):
+            first = KeyIncident(
+                owner=block.owner,
+                asked_at=logged.entry.at,
+                blocked_at=audit.replay.blocked_at.get(key),
+                unblocked_at=audit.replay.unblocked_at.get(key),
+            )
+            incident = incidents.get(key, first)
+            incidents[key] = replace(
+                incident, blockers=incident.blockers | {block.signer}, reason=incident.reason or block.reason
+            )
+    previous = None
+    for adopted in audit.policies():
+        old, previous = previous, adopted.policy
+        # A coordinator can hide the votes in a finished log, but not the blocks that the next log lists.
+        for key in sorted(blocks_of(adopted.policy)):
+            owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
+            unblocked_at = audit.replay.unblocked_at.get(key)
+            first = KeyIncident(owner=owner, asked_at=adopted.entry.at, unblocked_at=unblocked_at)
+            incident = incidents.get(key, first)
+            incidents[key] = replace(incident, blocked_at=incident.blocked_at or adopted.entry.at)
+        for revoked in adopted.policy.revoked_keys:
+            is_known = revoked.id in incidents and incidents[revoked.id].good_until
+            if old and is_known and (revoked in old.revoked_keys or is_planned_log(old, adopted.policy)):
+                continue  # A new log restates a cutoff as a hash that no commit entry is indexed under.
+            owner = audit.owners[revoked.id][0] if revoked.id in audit.owners else "an unknown signer"
+            incident = incidents.get(revoked.id, KeyIncident(owner=owner))
+            revoked_at = incident.revoked_at or adopted.entry.at
+            incidents[revoked.id] = replace(incident, revoked_at=revoked_at, good_until=revoked.good_until)
+    return incidents
+
+
+def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditContext) -> AuditRow:
+    steps = []
+    if incident.blockers:
+        who = names_text(sorted(incident.blockers))
+        steps.append(
+            f"{who} blocked it" if incident.blocked_at else f"{who} voted to block it, without a quorum"
+        )
+    if incident.revoked_at:
+        steps.append(f"the policy administrators revoked it on {day_text(incident.revoked_at)}")
+    elif incident.unblocked_at:
+        steps.append(f"the policy administrators unblocked it on {day_text(incident.unblocked_at)}")
+    elif incident.blocked_at:
+        steps.append("it has not been revoked, so consumers still accept all of its signatures")
+    ceremonies = _find_dependent_releases(incident, keys, audit)
+    dependent = {ceremony.release: ceremony.request for ceremony in ceremonies}
+    states = {
+        name: audit.record(request.product, request.version).verdict for name, request in dependent.items()
+    }
+    invalid = tuple(name for name, verdict in states.items() if verdict.validity is Validity.REVOKED_KEY)
+    reapproved = tuple(name for name, verdict in states.items() if verdict.state is ReleaseState.APPROVED)
+    lists = {
+        f"{count_text(len(dependent), 'release')} depended on the key": tuple(dependent),
+        "Reapproved": reapproved,
+        "Neither reapproved nor revoked": invalid,
+    }
+    reason, last_good = audit.text(incident.reason), _find_last_good(incident, audit)
+    counts = "None of the key's signatures are valid"
+    if keys <= offline_key_ids(audit.policies()):
+        counts = "This offline key could sign only policy changes, and those changes remain valid"
+    elif last_good:
+        counts = f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
+    return AuditRow(
+        at=at,
+        mark=Severity.CRITICAL
+        if invalid or (incident.blocked_at and not (incident.revoked_at or incident.unblocked_at))
+        else Severity.WARNING,
+        says=f"{incident.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
+        details=(
+            *([counts] if incident.revoked_at else []),
+            *(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
+        ),
+        wrote=texts(reason),
+        cells={
+            "owner": incident.owner,
+            "keys": tuple(sorted(_fingerprint_of(key, audit) for key in keys)),
+            "blocked_by": tuple(sorted(incident.blockers)),
+            "blocked_at": incident.blocked_at,
+            "unblocked_at": incident.unblocked_at,
+            "revoked_at": incident.revoked_at,
+            "valid_until": last_good.entry.at if last_good else None,
+            "affected_releases": tuple(dependent),
+            "reapproved": reapproved,
+            "still_invalid": invalid,
+            "reason": reason,
+        },
+    )
+
+
+def _fingerprint_of(key: str, audit: AuditContext) -> str:
+    """Return a key's fingerprint, because ``join`` and ``policy show`` display fingerprints, not key IDs."""
+    return fingerprint(audit.owners[key][1]) if key in audit.owners else key
+
+
+def _find_last_good(incident: KeyIncident, audit: AuditContext) -> StoredEntry | None:
+    found = audit.store.find(index_keys.head(incident.good_until)) if incident.good_until else ()
+    return found[-1] if found else None
+
+
+def _find_dependent_releases(
+    incident: KeyIncident, keys: Set[str], audit: AuditContext
+) -> Iterator[CeremonyState]:
+    """Yield the releases that depend on these keys and were approved between the theft and the revocation."""
+    if incident.good_until is None or (revoked_at := incident.revoked_at) is None:
+        return
+    start = last_good.position + 1 if (last_good := _find_last_good(incident, audit)) else 0
+    commits = takewhile(
+        lambda stored: stored.entry.at <= revoked_at, audit.store.scan(index_keys.COMMITS, start)
+    )
+    for ceremony_state in audit.load(stored.entry.ceremony or "" for stored in commits):
+        ceremony = ceremony_state.ceremony
+        if ceremony_state.request.action.releases:
+            validity = validity_of(ceremony_state, audit.state, audit.store, at=audit.at)
+            listed = ceremony.policy.log.witnesses
+            witnesses = (witness.key for witness in listed if witness.name in ceremony_state.witnessed)
+            decision_keys = (decision.key for decision in ceremony.decisions)
+            used = {key.id for key in (ceremony.request_key, *decision_keys, *witnesses)}
+            loses_quorum = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
+            if used & keys & validity.void_keys and (
+                loses_quorum or validity.condition is Validity.REVOKED_KEY
+            ):
+                yield ceremony_state
+
+
+def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
+    """Yield a row for everything that a signer has signed with any of their keys, or that one key has signed.
+
+    Args:
+        audit: The verified log.
+        who: A signer's name, a key ID, or a key fingerprint.
+    """
+    keys = {
+        key.id
+        for name, key in audit.owners.values()
+        if read_fingerprint(who) in (name, key.id, fingerprint(key))
+    }
+    if not keys:
+        reason = f"No policy has ever listed a signer or key named {shell_quote(who)}"
+        raise UserFacingError("usage.arguments", reason, "Specify a signer's name or a key's fingerprint.")
+    rows = [row for key in sorted(keys) for row in _list_statements(key, audit)]
+    for logged in audit.policies():
+        signing = (listed for listed in logged.root.signers_of(logged.signed.policy) if listed.key.id in keys)
+        for signer, key in signing if audit.period.has(logged.entry.at) else ():
+            cells = {
+                "signer": signer.name,
+                "type": "policy",
+                "release": None,
+                "needed_for_quorum": None,
+                "key": fingerprint(key),
+            }
+            rows.append(AuditRow(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
+    return iter(sorted(rows, key=lambda row: row.at))
+
+
+def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
+    for logged in audit.store.scan(signed_by(key)):
+        if not audit.period.has(logged.entry.at):
+            continue
+        statement = read_statement(read_body(logged.entry, Envelope).payload)
+        ceremony = audit.store.ceremony(request) if (request := request_of(statement)) else None
+        says, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
+        if ceremony is not None:
+            says += f": {request_text(ceremony.request)}"
+        if ceremony is not None and ceremony.is_committed and logged in ceremony.chain:
+            is_needed = not count(ceremony.ceremony, ceremony.ceremony.policy, {key}).is_approved
+            is_invalid = key in validity_of(ceremony, audit.state, audit.store, at=audit.at).void_keys
+            says += ", which depends on this signature" if is_needed else ", which has a quorum without it"
+            says += "; the key had already been stolen" if is_invalid else ""
+        yield AuditRow(
+            at=logged.entry.at,
+            mark=Severity.WARNING if is_invalid else Severity.FACT,
+            says=says,
+            cells={
+                "signer": statement.signer,
+                "type": statement_noun(statement),
+                "release": ceremony.release if ceremony else None,
+                "needed_for_quorum": is_needed,
+                "key": _fingerprint_of(key, audit),
+            },
+        )

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Queries for releases, and for the approvals and rejections that signers gave."""
+
+from collections.abc import Iterator
+from datetime import datetime
+from hashlib import sha256
+from heapq import nsmallest
+
+from auditor.log_verification.context import AuditContext
+from auditor.log_verification.formatting import find_request, request_text, warnings_text
+from auditor.log_verification.replay import AuditIndexKey
+from auditor.queries.rows import AuditRow, key_kinds_text, texts
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.tally import count
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.record.key_kinds import KeyKind
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.record.request_summary import RequestRecord
+from quorumseal.record.severity import Severity
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import EndReason, release_name
+from quorumseal.rules.release_validity import validity_of
+from quorumseal.statements.notes import find_ticket
+from quorumseal.statements.policy_settings import EVERYONE
+from quorumseal.terminal.delivery_text import delivery_line
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.summary_line import Viewer, verdict_phrase
+
+
+class DatedRelease(Frozen):
+    """A release with its audit date: the time of its first approval, or else the time of its last request."""
+
+    first_request: Request
+    at: datetime
+    was_approved: bool
+
+
+def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
+    """Yield the releases whose audit date is within the audit period."""
+    store = audit.store
+    for logged in store.scan(index_keys.releases()):
+        if request := find_request(logged.entry.ceremony, store):
+            commits = store.find(index_keys.released(request.product, request.version))
+            dated = commits or store.find(index_keys.requests(request.product, request.version), newest=1)
+            if audit.period.has(at := dated[0].entry.at):
+                yield DatedRelease(first_request=request, at=at, was_approved=bool(commits))
+
+
+def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each release in the audit period."""
+    return (describe_release(release, record_of(release, audit), audit) for release in releases_in(audit))
+
+
+def draw_sample(audit: AuditContext, seed: str, size: int) -> Iterator[AuditRow]:
+    """Yield a sample of approved releases that anyone can reproduce from the seed.
+
+    The sample consists of the releases with the lowest SHA-256 hash of the seed, a line feed, and
+    PRODUCT@VERSION.
+    """
+
+    def rank(release: DatedRelease) -> str:
+        text = f"{seed}\n{release_name(release.first_request)}"
+        return sha256(text.encode(errors="surrogateescape")).hexdigest()
+
+    approved = (release for release in releases_in(audit) if release.was_approved)
+    for release in nsmallest(size, approved, key=rank):
+        row = describe_release(release, record_of(release, audit), audit)
+        yield replace(row, cells={**row.cells, "rank": rank(release)})
+
+
+def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
+    return audit.record(release.first_request.product, release.first_request.version)
+
+
+def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
+    """Build the row for a release, with its status, requester, and approvers."""
+    name, main = release_name(release.first_request), record.request(record.main_request)
+    severity, status = verdict_phrase(record, Viewer())
+    by_role = _approvers_by_role(main, audit)
+    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
+    key_kinds = key_kinds_text(main.key_kinds)
+    deliveries = tuple(map(delivery_line, record.deliveries))
+    return AuditRow(
+        at=release.at,
+        mark=severity,
+        says=f"{name} {status}",
+        details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds, *deliveries),
+        wrote=texts(None, main.ticket),
+        cells={
+            "release": name,
+            "state": str(record.verdict.state),
+            "action": str(main.action),
+            "requester": main.requester,
+            "approvals": approvals,
+            "key_kinds": key_kinds,
+            "warnings": record.verdict.critical_count + record.verdict.warning_count,
+            "waivers": main.waivers,
+            "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
+            "reason": main.reason,
+            "ticket": main.ticket,
+            "deliveries": tuple(f"{delivery.target}: {delivery.state}" for delivery in record.deliveries),
+        },
+    )
+
+
+def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
+    """Return who approved a request for each role, as of the time of the approval.
+
+    A release record lists only the approvals that are still valid. An auditor also needs to see approvals
+    from keys that were revoked later.
+    """
+    if request.end_reason is not EndReason.COMMITTED or not request.missing:
+        return [(role.role, [approval.signer for approval in role.approvals]) for role in request.roles]
+    ceremony_state = audit.store.ceremony(request.digest)
+    ceremony = ceremony_state.ceremony
+    void_keys = validity_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
+    void = {decision.decision.signer for decision in ceremony.decisions if decision.key.id in void_keys}
+    return [
+        (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])
+        for seat in count(ceremony, ceremony.policy, frozenset()).seats
+    ]
+
+
+def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each approval and rejection in the audit period."""
+    entries = (stored.entry for stored in audit.store.scan(AuditIndexKey.DECISION))
+    decided = (entry for entry in entries if audit.period.has(entry.at))
+    for ceremony in audit.load(entry.ceremony or "" for entry in decided):
+        attached = audit.attached(ceremony)
+        for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):
+            if not audit.period.has(logged.entry.at):
+                continue
+            statement, is_approval = signed.decision, isinstance(signed.decision, Approval)
+            verb, accepted = "approved" if is_approval else "rejected", attached.accepted_warnings(statement)
+            # A signer can claim any role in a decision, so report only the roles that the policy grants.
+            roles = tuple(
+                sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))
+            )
+            reason, key_kind = attached.reason(statement), KeyKind.of(signed.key)
+            named = [role for role in roles if role != EVERYONE]
+            how = f" for {names_text(named)}" if named else ""
+            how += f", accepting {warnings_text(accepted)}" if accepted else ""
+            renews = attached.renews(statement)
+            how += ", by renewing an earlier approval without a new review" if renews else ""
+            yield AuditRow(
+                at=logged.entry.at,
+                mark=Severity.WARNING if accepted else Severity.FACT,
+                says=f"{statement.signer} {verb} {request_text(ceremony.request)}{how}",
+                details=(key_kind.text,),
+                wrote=texts(reason),
+                cells={
+                    "release": ceremony.release,
+                    "action": str(ceremony.request.action),
+                    "signer": statement.signer,
+                    "decision": verb,
+                    "roles": roles,
+                    "checks": tuple(sorted(statement.checks)) if isinstance(statement, Approval) else (),
+                    "accepted_warnings": accepted,
+                    "passkey": signed.key.is_passkey,
+                    "key": fingerprint(signed.key),
+                    "key_kind": key_kind.type,
+                    "hybrid": key_kind.is_hybrid,
+                    "reason": reason,
+                    "ticket": find_ticket(ceremony.request),
+                    "renews": renews,
+                },
+            )

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Summarizes the rule violations and exceptions from all queries, and the limits of the audit's coverage."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from auditor.log_verification.context import AuditContext
+from auditor.queries.catalog import QUERIES
+from auditor.queries.releases_report import releases_in
+from auditor.queries.rows import AuditRow
+from quorumseal.frozen import Frozen, Plain, plain
+from quorumseal.record.severity import Severity
+from quorumseal.statements.policy_settings import is_demo
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.times import time_text
+
+LIMITS: Final = (
+    "what the coordinator refused or dropped, such as a rejection (ask the signers)",
+    "whether someone else was shown a different log (compare their copy with --against)",
+    "what was shipped without a request, or whether approvers read what they were shown",
+    "whether a key is really hardware (each kind of key is what the policy lists)",
+)
+"""The questions that the log alone can never answer."""
+
+
+class AuditSummary(Frozen):
+    """The result of ``audit check``."""
+
+    releases: int
+    exceptions: Mapping[str, tuple[AuditRow, ...]]
+    """The exceptions and rule violations, grouped by query, with the most severe rows first."""
+    changes: tuple[AuditRow, ...]
+    """The routine changes to the policy, which are not exceptions."""
+
+    @property
+    def count(self) -> int:
+        """The total number of exceptions and rule violations."""
+        return sum(map(len, self.exceptions.values()))
+
+    @property
+    def mark(self) -> Severity:
+        """The highest severity of any row, or ``PROVED`` if there are no rows."""
+        marks = (row.mark for rows in self.exceptions.values() for row in rows)
+        return min(marks, key=lambda severity: severity.rank, default=Severity.PROVED)
+
+
+def summarize(audit: AuditContext, results: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
+    """Summarize an audit. Pass the ``results`` of ``run_exception_queries`` to avoid running it again."""
+    results = results or run_exception_queries(audit)
+    found = {
+        name: tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.mark.rank))
+        for name, rows in results.items()
+    }
+    changes = tuple(row for row in results["policies"] if not row.is_exception)
+    return AuditSummary(releases=sum(1 for _ in releases_in(audit)), exceptions=found, changes=changes)
+
+
+def run_exception_queries(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
+    """Run the queries that ``audit check`` reports on. Their few rows are kept in memory."""
+    audit.fetch_texts()
+    return {name: list(run_query(audit)) for name, (query, run_query) in QUERIES.items() if query.heading}
+
+
+def find_gaps(audit: AuditContext) -> list[str]:
+    """Return the reasons why the results of the queries that have run so far may be incomplete."""
+    since, until, gaps = audit.period.since, audit.period.until, [*audit.gaps]
+    if any(instant is not None and audit.at < instant for instant in (since, until)):
+        gaps.append(f"The log ends on {time_text(audit.at)}, before the end of the audit period")
+    if audit.missing_before is not None:
+        gaps.append(f"This copy lacks the earlier logs, and begins on {time_text(audit.missing_before)}")
+    if audit.has_missing_attachments:
+        gaps.append("This copy lacks some findings or comments, so warnings may be missed. Use an audit pack")
+    if is_demo(audit.state.policy):
+        gaps.append("This is a demo organization, in which one person has all the keys")
+    return gaps
+
+
+def verdict_of(summary: AuditSummary, audit: AuditContext) -> tuple[Severity, str]:
+    """Return the severity and text of the one-line result of an audit."""
+    violations, name = len(summary.exceptions["violations"]), audit.state.root.organisation
+    exceptions = count_text(summary.count - violations, "exception")
+    if violations:
+        found = f"{count_text(violations, 'rule violation')} by the coordinator"
+        more = f", and {exceptions}" if summary.count > violations else ""
+        return Severity.CRITICAL, f"{name}'s log shows {found}{more}"
+    if summary.count:
+        return summary.mark, f"{name}'s log shows {exceptions}, and no rule violations by the coordinator"
+    if find_gaps(audit):
+        return Severity.UNKNOWN, f"No exceptions were found, but the audit of {name} is incomplete"
+    return Severity.PROVED, f"{name}'s log shows no rule violations or exceptions"
+
+
+def coverage_json(audit: AuditContext) -> dict[str, Plain]:
+    """Return the JSON fields that identify the audited log and describe how much of it the audit covers."""
+    state = audit.state
+    return {
+        "organization": state.root.organisation,
+        "root": state.root.digest,
+        "entries": state.size,
+        "since": plain(audit.period.since),
+        "until": plain(audit.period.until),
+        "log_ends_at": plain(audit.at),
+        "witnessed_until": plain(audit.witnessed_until),
+        "gaps": plain(find_gaps(audit)),
+    }
+
+
+def summary_json(summary: AuditSummary, audit: AuditContext) -> dict[str, Plain]:
+    """Return the summary in the format of ``audit check --json`` and of a pack's ``summary.json``."""
+    return {
+        **coverage_json(audit),
+        "releases": summary.releases,
+        "counts": {name: len(rows) for name, rows in summary.exceptions.items()},
+        "exceptions": {name: [row.to_json() for row in rows] for name, rows in summary.exceptions.items()},
+        "changes": [row.to_json() for row in summary.changes],
+        "limits": plain(LIMITS),
+    }

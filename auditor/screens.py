@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Displays audit results in a terminal."""
+
+from collections.abc import Iterable, Sequence
+from datetime import datetime
+from typing import Final
+
+from auditor.log_source import LogSource
+from auditor.log_verification.context import AuditContext
+from auditor.queries.catalog import QUERIES
+from auditor.queries.rows import AuditRow
+from auditor.queries.summary import LIMITS, AuditSummary, find_gaps, verdict_of
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import day_text, distance_text, time_text
+
+MAX_ROWS_PER_QUERY: Final = 10
+CHANGED_PACK: Final = "This pack was modified, or another Quorumseal version wrote it. Do not use its files."
+
+
+def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, source: LogSource) -> None:
+    """Print the overall result, the first rows of each query that found a problem, and routine changes."""
+    screen.say(*verdict_of(summary, audit))
+    screen.add(f"{count_text(summary.releases, 'release')} {audit.period_text}")
+    for name, rows in summary.exceptions.items():
+        if rows:
+            screen.line()
+            screen.line(f"{QUERIES[name][0].heading}: {len(rows):,}")
+            draw_rows(screen, rows[:MAX_ROWS_PER_QUERY])
+            if hidden := rows[MAX_ROWS_PER_QUERY:]:
+                screen.say(hidden[0].mark, f"and {len(hidden):,} more:", indent=GAP)
+                screen.command(GAP, source.command(f"query {name}"))
+    if summary.changes:
+        screen.line()
+        screen.line(f"Routine policy changes (not exceptions): {len(summary.changes):,}")
+        draw_rows(screen, summary.changes[-MAX_ROWS_PER_QUERY:])
+        if len(summary.changes) > MAX_ROWS_PER_QUERY:
+            screen.command(f"{GAP}To see the earlier changes too:", source.command("query policies"))
+
+
+def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:
+    """Print query results, marking any text that signers wrote as untrusted."""
+    for row in rows:
+        screen.item(f"{day_text(row.at):>11}", row.says, mark=row.mark)
+        for detail in row.details:
+            screen.item(" " * 13, detail)
+        # Each quotation gets its own mark outside the quoted area, so it cannot imitate the next quotation.
+        for text in row.wrote:
+            screen.quote(text, indent=" " * 15, mark=Severity.CLAIM, max_lines=4)
+
+
+def draw_coverage(screen: Screen, audit: AuditContext, *, at: datetime) -> None:
+    """Print where the audited log ends, and any reasons why the results may be incomplete."""
+    screen.line()
+    for gap in find_gaps(audit):
+        screen.say(Severity.UNKNOWN, gap)
+    for remark in audit.remarks:
+        screen.say(Severity.FACT, remark)
+    ends = f"{time_text(audit.at)} ({distance_text(audit.at, at=at)})"
+    seen = audit.witnessed_until
+    witnessed = f"a witness last cosigned on {time_text(seen)}" if seen else "no witness has cosigned it"
+    screen.say(Severity.FACT, f"The audit ends at entry {audit.state.size - 1:,}, dated {ends}; {witnessed}.")
+
+
+def draw_limits(screen: Screen) -> None:
+    """Print the questions that an audit of the log can never answer."""
+    screen.say(Severity.UNKNOWN, "The log alone cannot show:")
+    for limit in LIMITS:
+        screen.item("-", limit)
+
+
+def draw_pack_differences(screen: Screen, differences: Sequence[str]) -> None:
+    """Print the files in an audit pack that do not match the pack's log."""
+    screen.say(Severity.CRITICAL, CHANGED_PACK)
+    for difference in differences[:MAX_ROWS_PER_QUERY]:
+        screen.add(difference)
+    if hidden := differences[MAX_ROWS_PER_QUERY:]:
+        screen.add(f"and {len(hidden):,} more")
+    screen.line()
+    screen.line("However, the log in the pack is authentic. It shows the following:")

@@ -1,0 +1,410 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements each RPC. The caller is already authenticated, but the request is still untrusted input.
+
+A signed statement is accepted only together with exactly the attachments that it references. Because
+attachments cannot be uploaded separately, the database never contains orphaned attachments.
+
+The servicer also summarizes releases for clients without a copy of the log, such as dashboards. A client
+cannot verify these records, so it has to trust the coordinator for their contents.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import datetime
+from functools import partial
+from typing import Any, Final, TypeAlias, TypeVar
+
+from google.protobuf.duration_pb2 import Duration
+from google.protobuf.json_format import ParseDict
+from google.protobuf.message import Message
+
+from coordinator.api.callers import ConcurrencySlot
+from coordinator.api.log_paging import LogPager
+from coordinator.api.service_calls import AddOnCall, CallHandler
+from coordinator.artifacts.service import ArtifactService
+from coordinator.membership.enrollments import check_usable
+from coordinator.membership.membership import Membership, run_maintenance, take_enrollment
+from coordinator.process.limits import MIB, Limits
+from coordinator.storage.storage import Transaction
+from coordinator.writer.writer import Batch, Writer
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import fields
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.statements import Decision, Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.proofs.strict_json.values import check_digest, digest_of
+from quorumseal.record.release_record import digests_to_read, make_record
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony, newest_releases
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
+from quorumseal.rpc.protobuf_conversion import (
+    MAX_DIGESTS_PER_CALL,
+    MAX_WAIT_SECONDS,
+    at_most,
+    read_envelope,
+    read_object,
+    write_envelope,
+)
+from quorumseal.rpc.transport import ArtifactChunk, PublishedRelease
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, Attachment, check_attachments
+from quorumseal.statements.notes import (
+    KeyBlock,
+    RequestDeclaration,
+    Unreadable,
+    attachments_of,
+    statement_notes,
+)
+from quorumseal.statements.size_limits import MAX_COSIGNATURE_BYTES
+
+DEFAULT_PAGE_SIZE: Final = 20
+MAX_PAGE_SIZE: Final = 50
+MAX_OPEN_REQUESTS_PER_PAGE: Final = 10
+"""This many requests of the maximum size fit in gRPC's default message limit of 4 MiB."""
+MAX_ATTACHMENTS: Final = 64
+_QUOTA_EXEMPT_BYTES: Final = 64 << 10
+"""Attachments up to this total size are exempt from the quota, so that the quota cannot prevent a veto."""
+_QUOTA: Final = "attached"
+Answer: TypeAlias = Callable[[Any, ConcurrencySlot], Awaitable[Message]]
+_Result = TypeVar("_Result")
+
+MAX_STATEMENT_BYTES: Final = MIB
+MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
+_TRANSFER_THREADS: Final = 16
+_COSIGN_COST: Final = 1e-3
+"""The estimated CPU seconds that the writer needs for one cosignature."""
+_MAX_BATCH_BYTES: Final = MIB
+"""The size limit for a response that contains several attachments."""
+
+
+def read_record(
+    transaction: Transaction, state: LogState, product: str, version: str, *, at: datetime
+) -> wire.ReleaseRecord:
+    """Return the record of one product version, or raise ``release.unknown`` if it was never requested."""
+    ceremonies = ceremonies_of(transaction, product, version)
+    require(bool(ceremonies), "release.unknown", release=f"{product}@{version}")
+    record = make_record(
+        ceremonies, state, transaction, transaction.attachments(digests_to_read(ceremonies)), at=at
+    )
+    return ParseDict(fields(record), wire.ReleaseRecord(), ignore_unknown_fields=True)
+
+
+def list_records(
+    transaction: Transaction, state: LogState, request: wire.ListReleasesRequest, *, at: datetime
+) -> wire.ListReleasesResponse:
+    """Return one page of release records, newest first. The page token is a log position."""
+    count, before = (
+        min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE),
+        _read_token(request.page_token),
+    )
+    releases = newest_releases(transaction, count, product=request.product or None, before=before)
+    return wire.ListReleasesResponse(
+        releases=[
+            read_record(transaction, state, product, version, at=at) for _, product, version in releases
+        ],
+        next_page_token=str(releases[-1][0]) if len(releases) == count else "",
+    )
+
+
+def list_open_requests(state: LogState, page_token: str) -> wire.ListOpenRequestsResponse:
+    """Return one page of signed requests that are open, oldest first. The page token is a log position."""
+    start = _read_token(page_token) or 0
+    openings = (ceremony.chain[0] for ceremony in state.open_ceremonies.values())
+    remaining = [stored for stored in openings if stored.position >= start]
+    page, later = remaining[:MAX_OPEN_REQUESTS_PER_PAGE], remaining[MAX_OPEN_REQUESTS_PER_PAGE:]
+    return wire.ListOpenRequestsResponse(
+        requests=[write_envelope(read_body(stored.entry, Envelope)) for stored in page],
+        next_page_token=str(later[0].position) if later else "",
+    )
+
+
+def _read_token(token: str) -> int | None:
+    """Return the log position in a page token, or None for the first page."""
+    is_number = token.isascii() and token.isdigit() and len(token) < 16
+    require(not token or is_number, "message.malformed", field="page_token")
+    return int(token) if token else None
+
+
+def take_statement(
+    envelope: Envelope, attachments: Mapping[str, Attachment], daily_bytes: int, batch: Batch
+) -> tuple[Statement, bool]:
+    """Log a statement and store its attachments. If the attachments are rejected, nothing is logged.
+
+    The result is the statement, and whether it is new.
+    """
+    state_machine = batch.state_machine
+    before = state_machine.state
+    require(before is not None, "coordinator.not_founded")
+    statement = state_machine.submit(envelope)
+    if state_machine.state is before:
+        return statement, False  # Do not restore attachments that were erased since the first submission.
+    check_attachments(statement, [*attachments.values()])
+    # Only a rejection or a key block is accepted with unreadable notes. The digests in such notes may not all
+    # refer to attachments.
+    if not isinstance(statement_notes(statement), Unreadable):
+        require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
+    size = sum(len(attachment.data) for attachment in attachments.values())
+    _charge(batch.transaction, statement.signer, size, daily_bytes, at=state_machine.at)
+    for attachment in attachments.values():
+        batch.transaction.put_attachment(attachment)
+    if isinstance(statement, KeyBlock):
+        run_maintenance(batch)
+    return statement, True
+
+
+def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, *, at: datetime) -> None:
+    if size <= _QUOTA_EXEMPT_BYTES:
+        return
+    today = at.date().isoformat().encode()
+    day, _, counted = (transaction.kv_get(_QUOTA, signer) or b"").partition(b" ")
+    used = size + (int(counted) if day == today else 0)
+    require(used <= daily_bytes, "attachment.quota", signer=signer, limit=daily_bytes)
+    transaction.kv_put(_QUOTA, signer, b"%b %d" % (today, used))
+
+
+class CoordinatorServicer:
+    """The RPC implementations. ``by_call`` maps each RPC name to its handler."""
+
+    def __init__(
+        self,
+        writer: Writer,
+        membership: Membership,
+        get_published: Callable[[str | None], PublishedRelease],
+        find_handler: Callable[[str], CallHandler | None],
+        limits: Limits,
+        artifacts: ArtifactService,
+    ) -> None:
+        # Transfers have their own threads, so that a slow disk cannot hold up the other RPCs.
+        self._artifacts, self.transfer_threads = artifacts, ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
+        self._writer, self._membership, self._published = writer, membership, get_published
+        self._find_handler, self._limits = find_handler, limits
+        self.pages = LogPager(writer)
+        self.by_call: Mapping[str, Answer] = {
+            "SubmitStatement": self._submit_statement,
+            "RequestReleaseForJob": self._request_release_for_job,
+            "GetRelease": self._get_release,
+            "ListReleases": self._list_releases,
+            "ListOpenRequests": self._list_open_requests,
+            "GetBundle": self._get_bundle,
+            "ReadLog": self._read_log,
+            "SubmitCosignature": self._submit_cosignature,
+            "BatchGetAttachments": self._batch_get_attachments,
+            "PutArtifact": self._put_artifact,
+            "GetArtifact": self._get_artifact,
+            "GetPolicy": self._get_policy,
+            "SubmitProposal": self._submit_proposal,
+            "GetPendingChanges": self._get_pending_changes,
+            "GetInvitation": self._get_invitation,
+            "Enroll": self._enroll,
+            "CallAddOn": self._call_add_on,
+        }
+
+    async def _submit_statement(self, request: wire.SubmitStatementRequest, slot: ConcurrencySlot) -> Message:
+        """Accept a signed statement from any member, so that members can submit for air-gapped signers."""
+        require(request.statement.ByteSize() <= MAX_STATEMENT_BYTES, "limit.size")
+        envelope = read_envelope(request.statement)
+        sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
+        attachments = {attachment.digest: attachment for attachment in sent}
+        work = partial(take_statement, envelope, attachments, self._limits.attached_bytes_per_day)
+        statement, is_new = await slot.in_writer(self._writer, work)
+        response = wire.SubmitStatementResponse(statement_digest=statement.digest, duplicate=not is_new)
+        if isinstance(statement, Request | Decision | RequestDeclaration):
+            response.request_digest = (
+                statement.digest if isinstance(statement, Request) else statement.request
+            )
+            with suppress(QuorumsealError):  # The statement is in the log, so this RPC must not fail anymore.
+                response.request_state = (
+                    await self._ceremony(slot, response.request_digest)
+                ).ending or "open"
+        return response
+
+    async def _request_release_for_job(
+        self, request: wire.RequestReleaseForJobRequest, slot: ConcurrencySlot
+    ) -> Message:
+        assert slot.caller.start_for_job is not None  # noqa: S101 - only CI jobs are admitted to this RPC
+        response: Message = await slot.in_thread(partial(slot.caller.start_for_job, request))
+        return response
+
+    async def _put_artifact(self, request: wire.PutArtifactRequest, slot: ConcurrencySlot) -> Message:
+        chunk, state = ArtifactChunk(size=request.size, data=request.data), self._state()
+        require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
+        if not request.request_digest:
+            write = partial(self._artifacts.write_shipped, slot.caller, state)
+        else:
+            ceremony = await self._ceremony(slot, check_digest(request.request_digest))
+            write = partial(self._artifacts.write, slot.caller, ceremony)
+        work = partial(write, _read_hash(request.digest), request.offset, chunk)
+        return wire.PutArtifactResponse(received_size=await slot.in_thread(work, self.transfer_threads))
+
+    async def _get_artifact(self, request: wire.GetArtifactRequest, slot: ConcurrencySlot) -> Message:
+        work = partial(
+            self._artifacts.read, slot.caller, self._state(), _read_hash(request.digest), request.offset
+        )
+        chunk = await slot.in_thread(work, self.transfer_threads)
+        return wire.GetArtifactResponse(size=chunk.size, data=chunk.data)
+
+    async def _get_release(self, request: wire.GetReleaseRequest, slot: ConcurrencySlot) -> Message:
+        at = self._writer.clock.now()
+        read = partial(read_record, product=request.product, version=request.version, at=at)
+        return wire.GetReleaseResponse(release=await self._read(slot, read))
+
+    async def _list_releases(self, request: wire.ListReleasesRequest, slot: ConcurrencySlot) -> Message:
+        return await self._read(slot, partial(list_records, request=request, at=self._writer.clock.now()))
+
+    async def _list_open_requests(
+        self, request: wire.ListOpenRequestsRequest, slot: ConcurrencySlot
+    ) -> Message:
+        return await slot.in_thread(partial(list_open_requests, self._state(), request.page_token))
+
+    async def _get_bundle(self, request: wire.GetBundleRequest, slot: ConcurrencySlot) -> Message:
+        digest = check_digest(request.request_digest) if request.request_digest else None
+        found = await slot.in_thread(partial(self._published, digest))
+        return wire.GetBundleResponse(
+            bundle_name=found.bundle_name,
+            bundle=found.bundle,
+            status_file=found.status,
+            published_locations=found.places,
+            sidecar_files=dict(found.beside),
+            pending_add_ons={delivery.add_on: delivery.trouble for delivery in found.undelivered},
+        )
+
+    async def _read_log(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:
+        wait_seconds = _read_wait(request.max_wait)
+        origin = request.origin or None
+        if slot.caller.witness is not None:
+            self._writer.record_witness_position(slot.caller.witness, origin, request.start_index)
+        if origin is None and request.skip_old_logs:
+            origin = await slot.in_thread(self._writer.reader.find_recent_log)
+        page = await self.pages.read(slot, origin, request.start_index, wait_seconds)
+        return wire.ReadLogResponse(
+            origin=page.origin,
+            start_index=page.start,
+            entries=page.entries,
+            frontier=page.frontier,
+            checkpoint=page.checkpoint,
+            is_last_page=page.is_last,
+        )
+
+    async def _submit_cosignature(
+        self, request: wire.SubmitCosignatureRequest, slot: ConcurrencySlot
+    ) -> Message:
+        require(len(request.checkpoint) <= MAX_COSIGNATURE_BYTES, "limit.size")
+        slot.budget.charge(_COSIGN_COST)
+        return wire.SubmitCosignatureResponse(
+            logged=await slot.wait_for(self._writer.cosign(request.checkpoint))
+        )
+
+    async def _batch_get_attachments(
+        self, request: wire.BatchGetAttachmentsRequest, slot: ConcurrencySlot
+    ) -> Message:
+        return await self._read(slot, lambda transaction, _: _read_attachments(transaction, request))
+
+    async def _get_policy(self, _: wire.GetPolicyRequest, __: ConcurrencySlot) -> Message:
+        signed = self._state().signed
+        roots = [write_envelope(envelope) for envelope in signed.roots]
+        return wire.GetPolicyResponse(roots=roots, policy=write_envelope(signed.policy))
+
+    async def _submit_proposal(self, request: wire.SubmitProposalRequest, slot: ConcurrencySlot) -> Message:
+        sent = await slot.in_thread(partial(read_object, request.proposal, Proposal))
+        await slot.in_writer(self._writer, partial(self._membership.take_proposal, sent, slot.caller))
+        with suppress(QuorumsealError):  # The proposal is stored, so adoption is retried in the background.
+            await slot.in_writer(self._writer, self._membership.adopt)
+        digest, head = digest_of(sent.policy_payload), self._writer.head
+        is_adopted = head is not None and digest in head.state.policy.lineage
+        return wire.SubmitProposalResponse(policy_digest=digest, adopted=is_adopted)
+
+    async def _get_pending_changes(self, _: wire.GetPendingChangesRequest, slot: ConcurrencySlot) -> Message:
+        def read() -> Message:
+            self._membership.refresh()
+            pending = self._membership.directory.pending(at=self._writer.clock.now())
+            return wire.GetPendingChangesResponse(
+                proposals=[canonical_json(proposal.to_json()) for proposal in pending.proposals],
+                enrollments=[write_envelope(envelope) for envelope in pending.enrollments],
+                invited_names=pending.invited,
+            )
+
+        return await slot.in_thread(read)
+
+    async def _get_invitation(self, _: wire.GetInvitationRequest, slot: ConcurrencySlot) -> Message:
+        await slot.in_thread(self._membership.refresh)
+        members = self._membership.directory
+        invitation = members.snapshot.credentials.get(slot.caller.key.id)
+        if invitation is None:
+            raise QuorumsealError("invitation.unknown")
+        check_usable(invitation, members, at=self._writer.clock.now())
+        return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
+
+    async def _enroll(self, request: wire.EnrollRequest, slot: ConcurrencySlot) -> Message:
+        work = partial(take_enrollment, read_envelope(request.enrollment), self._membership.organisation)
+        name = await slot.in_writer(self._writer, work)
+        await slot.in_thread(self._membership.refresh)
+        return wire.EnrollResponse(name=name)
+
+    async def _call_add_on(self, request: wire.CallAddOnRequest, slot: ConcurrencySlot) -> Message:
+        wait_seconds = _read_wait(request.max_wait)
+        handler = self._find_handler(request.add_on)
+        if handler is None:
+            raise QuorumsealError("add_on.unknown")
+        call = AddOnCall(caller=slot.caller.name, key=slot.caller.key, message=request.message)
+        answer = await slot.in_thread(partial(handler, call))
+        if isinstance(answer, bytes):
+            return wire.CallAddOnResponse(message=answer)
+        del call
+        request.ClearField("message")  # A waiting RPC releases its slot, so it must free this memory.
+        coming = asyncio.wrap_future(answer)
+        try:
+            await self.pages.wait_while_serving(slot, coming, wait_seconds)
+        finally:
+            answer.cancel()
+        return wire.CallAddOnResponse(message=b"" if answer.cancelled() else await coming)
+
+    def _state(self) -> LogState:
+        head = self._writer.head
+        if head is None:
+            raise QuorumsealError("coordinator.not_founded")
+        return head.state
+
+    async def _ceremony(self, slot: ConcurrencySlot, digest: str) -> CeremonyState:
+        if (found := self._state().open_ceremonies.get(digest)) is not None:
+            return found
+        return await self._read(slot, lambda history, _: load_ceremony(history, digest))
+
+    async def _read(self, slot: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
+        state = self._state()
+
+        def work() -> _Result:
+            with self._writer.storage.reading(state.size) as transaction:
+                return read(transaction, state)
+
+        return await slot.in_thread(work)
+
+
+def _read_hash(digest: str) -> bytes:
+    return bytes.fromhex(check_digest(digest).removeprefix("sha256:"))
+
+
+def _read_wait(wait: Duration) -> float:
+    seconds = wait.seconds + wait.nanos / 1e9
+    require(0 <= seconds <= MAX_WAIT_SECONDS, "message.malformed", field="max_wait")
+    return seconds
+
+
+def _read_attachments(
+    transaction: Transaction, request: wire.BatchGetAttachmentsRequest
+) -> wire.BatchGetAttachmentsResponse:
+    """Read attachments one at a time, because each can be large. List those that do not fit as deferred."""
+    answer, size = wire.BatchGetAttachmentsResponse(), 0
+    for digest in map(check_digest, at_most(MAX_DIGESTS_PER_CALL, request.digests)):
+        if size > _MAX_BATCH_BYTES:
+            answer.deferred_digests.append(digest)
+        elif found := transaction.attachments([digest]).get(digest):
+            size += len(found.data)
+            if size > _MAX_BATCH_BYTES and (answer.attachments or not request.allow_large):
+                answer.deferred_digests.append(digest)
+            else:
+                answer.attachments.append(found.data)
+    return answer

@@ -1,0 +1,313 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator's checks for ``quorumseal doctor``, which test its settings without changing anything."""
+
+import os
+import shutil
+import socket
+import ssl
+import stat
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Final
+
+from coordinator.commands.invitations import address_for_jobs
+from coordinator.log.rollback_detector import find_rollback
+from coordinator.membership.operator_changes import read_pending
+from coordinator.process.server_certificate import ServerTls, read_tls
+from coordinator.server.bootstrap import find_people_warning
+from coordinator.server.database_checks import check_database
+from coordinator.server.monitoring_server import Health, fetch_health
+from coordinator.server.progress import LOW_FREE_BYTES, find_expiry_warning, nearest_existing
+from coordinator.server.settings import (
+    CoordinatorSettings,
+    DataDirectory,
+    find_free_port,
+    port_of,
+    read_settings,
+)
+from coordinator.storage.engines import file_of
+from coordinator.storage.postgresql import count_replicas, has_serving_coordinator, is_synchronous
+from coordinator.storage.restore_detection import find_timeline
+from coordinator.storage.storage import Storage
+from quorumseal.cli.doctor_results import (
+    DiagnosticResult,
+    failed_check,
+    passed_check,
+    result_from_error,
+    warning,
+)
+from quorumseal.errors import UserFacingError
+from quorumseal.keys.key_loader import SSH_AGENT
+from quorumseal.messages.status_size import REVOCATIONS_REFUSED, find_size_warning
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.addresses import host_of
+from quorumseal.rpc.transport import PendingPolicyChanges
+from quorumseal.rules.proposals import awaited_signers
+from quorumseal.statements.notes import Unreadable
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.times import day_text
+from quorumseal.terminal.untrusted_text import shell_quote, visible
+
+_CONNECT_SECONDS: Final = 3
+_CERTIFICATE_NOTICE: Final = timedelta(days=14)
+_MIN_FREE_BYTES: Final = 64 << 20
+
+
+def examine(directory: Path) -> Iterator[DiagnosticResult]:
+    """Check the database, keys, certificate, directories, and process that a data directory refers to."""
+    settings = read_settings(DataDirectory(path=directory, is_named=directory != DataDirectory.usual().path))
+    at = datetime.now(UTC)
+    reported = set[str]()  # The running coordinator and the database checks can report the same problem.
+    # The screen ends with the first problem. The process is checked last, because the advice to start it
+    # helps only when nothing else is wrong.
+    parts = (
+        _examine_database,
+        _examine_keys,
+        _examine_certificate,
+        _examine_directories,
+        _examine_artifacts,
+        _examine_process,
+    )
+    for part in parts:
+        found: list[DiagnosticResult] = []
+        try:
+            found.extend(part(settings, at))
+        except UserFacingError as error:
+            found.append(result_from_error(settings.directory.complete(error)))
+        yield from (result for result in found if result.says not in reported)
+        reported.update(result.says for result in found)
+
+
+def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
+    try:
+        health = fetch_health(settings)
+    except TimeoutError:
+        yield failed_check(
+            "The coordinator is running but does not respond",
+            "Kill the coordinator's process, and restart the coordinator.",
+        )
+        return
+    if health is not None:
+        yield from _examine_running(settings, health)
+        return
+    try:
+        find_free_port(settings.listen)
+    except OSError as error:
+        next_step = "Stop the program that uses this port, or change the listen setting."
+        reason = os.strerror(error.errno or 0)
+        yield failed_check(f"The coordinator cannot listen on {settings.listen}: {reason}", next_step)
+    command = settings.directory.command("coordinator run")
+    yield failed_check("The coordinator is not running", "To start it", command)
+
+
+def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[DiagnosticResult]:
+    yield passed_check(
+        f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}"
+    )
+    yield from (result_from_error(settings.directory.complete(error)) for error in health.faults)
+    yield from (warning(found.reason, found.next_step, found.command) for found in health.warnings)
+    if not health.is_serving:
+        yield from _examine_other_coordinator(settings)
+    tls = read_tls(settings.tls_certificate, settings.tls_key)
+    for address in settings.address.split(","):
+        yield _try_address(address, tls)
+
+
+def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[DiagnosticResult]:
+    """Check, on behalf of a standby, that another coordinator is active and is allowed to write."""
+    with closing(Storage(settings.database, settings.organisation)) as storage:
+        with storage.engines.reading() as connection:
+            is_served = storage.engines.postgresql and has_serving_coordinator(connection)
+        if not is_served:
+            yield failed_check(
+                "No coordinator is active",
+                "If a failover is in progress, try again in a few seconds. Otherwise, read this "
+                "coordinator's application log to see why it does not take over.",
+            )
+        if rollback := find_rollback(storage, settings.high_water_mark):
+            yield result_from_error(settings.directory.complete(rollback))
+
+
+def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
+    if not storage.engines.postgresql:
+        return []
+    with storage.engines.reading() as connection:
+        synchronous, replicas = is_synchronous(connection), count_replicas(connection)
+        timeline = find_timeline(connection)
+    found = []
+    if synchronous and replicas:
+        found.append(passed_check("PostgreSQL replicates synchronously"))
+    elif synchronous:
+        says = "Nothing can be written, because PostgreSQL needs a synchronous replica and none is connected"
+        found.append(failed_check(says, "Start a replica, or repair its connection to the primary."))
+    elif replicas:
+        says = "PostgreSQL replicates asynchronously, so a failover can lose log entries"
+        next_step = (
+            "After a failover, writing resumes only when every witness has connected. To avoid this, set "
+            "synchronous_standby_names, and keep synchronous_commit on."
+        )
+        found.append(warning(says, next_step))
+    if timeline is None:
+        says = "PostgreSQL hides its timeline ID, so an in-place point-in-time recovery can go unnoticed"
+        found.append(warning(says, "Allow pg_current_wal_lsn(), or always restore to a new host name."))
+    return found
+
+
+def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
+    """Test a TLS connection to one of the coordinator's public addresses.
+
+    A failure is only a warning, because a server may be unable to reach its own public host name, and because
+    the address may belong to a standby.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # Verification is off because nothing is sent, and a self-signed certificate is compared below.
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    try:
+        with (
+            socket.create_connection((host_of(address), port_of(address)), _CONNECT_SECONDS) as connected,
+            context.wrap_socket(connected, server_hostname=host_of(address)) as secured,
+        ):
+            certificate = secured.getpeercert(binary_form=True) or b""
+    except TimeoutError:
+        return warning(f"{address} timed out", "Check the firewall, and run doctor on that server.")
+    except (OSError, ValueError) as error:
+        reason = visible(getattr(error, "strerror", None) or str(error))
+        return warning(
+            f"{address} is not reachable from this computer: {reason}",
+            "Check the host name and the firewall, and make sure that a coordinator is running there.",
+        )
+    if tls.is_self_signed and certificate != tls.der:
+        next_step = "Configure any proxy for TLS passthrough, and give every standby the same certificate."
+        return warning(f"{address} presents a different certificate, which agents will reject", next_step)
+    return passed_check(f"{address} is reachable")
+
+
+def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
+    with closing(Storage(settings.database, settings.organisation)) as storage:
+        state = check_database(settings, storage)
+        with storage.reading() as transaction:
+            pending = read_pending(transaction, state, at=at)
+        coordinators, replication = storage.coordinators(), _examine_replication(storage)
+    yield from replication
+    if oversize := find_people_warning(settings, state):
+        yield warning(*oversize)
+    if state is None:
+        yield _check_initial_setup(settings, pending)
+        return
+    yield passed_check(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
+    yield _check_policy_expiry(state, at)
+    if size := find_size_warning(state):
+        make_result = failed_check if size.code == REVOCATIONS_REFUSED else warning
+        yield make_result(size.reason, size.next_step, size.command)
+    if isinstance(state.settings, Unreadable):
+        says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
+        yield failed_check(says, "Upgrade Quorumseal on this server.")
+    elif state.settings.jobs:
+        yield passed_check(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
+    log_key = state.policy.log.key
+    for proposal in (proposal for proposal in pending.proposals if proposal.policy.log.key != log_key):
+        awaited = names_text(awaited_signers(proposal, state), "or")
+        is_new_log = proposal.policy.log.origin != state.policy.log.origin
+        says = f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"
+        if is_new_log:
+            yield warning(
+                says, 'Ask each administrator to run the "quorumseal join" command that restore printed.'
+            )
+        else:
+            yield warning(says, "Ask them to run", "quorumseal policy sign")
+        if proposal.policy.log.key not in settings.public_log_keys():
+            next_step = "Before they sign, copy the key to this server, and add it to the log_key setting."
+            yield warning("This coordinator does not have the proposed log key", next_step)
+    if standbys := [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]:
+        yield passed_check(f"Standby coordinators: {names_text(standbys)}")
+
+
+def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:
+    says = f"The initial setup of {settings.organisation} is"
+    if pending.proposals:
+        awaited = names_text(awaited_signers(pending.proposals[0], None))
+        return warning(f"{says} waiting for {awaited} to sign", "Ask them to run", "quorumseal join")
+    waits = f" waiting for {names_text(pending.invited)} to join" if pending.invited else " not complete"
+    again = settings.directory.command(f"coordinator invite {min(pending.invited, default='NAME')}")
+    return warning(says + waits, "To replace a lost or expired invitation", again)
+
+
+def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
+    """Check the policy's expiry. This only warns, because renewing the policy needs a running coordinator."""
+    if expiry := find_expiry_warning(state, at):
+        return warning(expiry.reason, expiry.next_step, expiry.command)
+    return passed_check(f"The policy is valid until {day_text(state.policy.expires)}")
+
+
+def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
+    sources = map(settings.source_of, settings.log_key)
+    files = [Path(source) for source in sources if not source.startswith(SSH_AGENT)]
+    for path in filter(None, (*files, settings.passphrase_file, settings.tls_key)):
+        name = shell_quote(str(path))
+        try:
+            if path.stat().st_mode & stat.S_IRWXO:  # Group access is allowed, because a service may need it.
+                says = f"Other users of this computer can read {name}"
+                yield warning(says, "To remove their access", f"chmod o= {name}")
+        except OSError as error:
+            yield failed_check(
+                f"Cannot read {name}: {error.strerror}", "Restore the file, or correct the setting."
+            )
+    for log_key in settings.log_key:
+        settings.open_log_key(log_key)
+    yield passed_check("The log key can be loaded")
+
+
+def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
+    tls = read_tls(settings.tls_certificate, settings.tls_key)
+    says = f"The TLS certificate is valid until {day_text(tls.expires)}"
+    if tls.expires - at <= _CERTIFICATE_NOTICE:
+        yield (warning if at < tls.expires else failed_check)(
+            says, "Replace the certificate and key files. No restart is needed."
+        )
+    elif not tls.is_self_signed:
+        yield passed_check(says)
+
+
+def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
+    """Check the artifact storage. Problems are only warnings, because releases work without it."""
+    artifacts, name = settings.artifacts, shell_quote(str(settings.artifacts.directory))
+    existing = nearest_existing(artifacts.directory)
+    if not (existing.is_dir() and os.access(existing, os.R_OK | os.W_OK | os.X_OK)):
+        next_step = "Make the coordinator's user its owner, or set directory under [artifacts]."
+        yield warning(f"Uploads fail, because the coordinator cannot write to {name}", next_step)
+    elif (room := (shutil.disk_usage(existing).free >> 20) - artifacts.min_free_mib) <= 0:
+        next_step = "Free up some space, or change directory or keep_days under [artifacts]."
+        yield warning(
+            f"Uploads are stopped, because less than {artifacts.min_free_mib:,} MiB is free in {name}",
+            next_step,
+        )
+    else:
+        try:
+            sizes = artifacts.open_store().list().values()
+        except OSError as error:
+            reason, fix = str(error).partition(". ")[::2]
+            yield warning(f"Uploads fail: {reason}", fix)
+            return
+        stored = f"{count_text(len(sizes), 'file')} ({sum(sizes) >> 20:,} MiB)"
+        rest = (
+            f" in s3://{artifacts.bucket.location}"
+            if artifacts.bucket
+            else f", and room for {room:,} MiB more"
+        )
+        yield passed_check(f"The artifact storage has {stored}{rest}")
+
+
+def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
+    files = filter(None, (file_of(settings.database), settings.high_water_mark))
+    for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
+        existing = nearest_existing(place)
+        name, free = shell_quote(str(place)), shutil.disk_usage(existing).free
+        if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
+            next_step = "Make the coordinator's user the owner of this directory, or configure another one."
+            yield failed_check(f"The coordinator cannot write to {name}", next_step)
+        elif free < LOW_FREE_BYTES:
+            make_result = warning if free > _MIN_FREE_BYTES else failed_check
+            yield make_result(f"Only {free >> 20} MiB of disk space is left in {name}", "Free up some space.")

@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The ``quorumseal coordinator init`` command, which creates a data directory and invites the signers."""
+
+import sys
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from datetime import UTC, datetime
+from typing import Final
+
+from coordinator.commands import release_pipeline
+from coordinator.commands.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
+from coordinator.commands.new_data_dir import (
+    JOB_KEY,
+    LayoutOptions,
+    add_layout_options,
+    making_directory,
+    open_unused_database,
+    read_layout,
+    write_new_file,
+)
+from coordinator.server.bootstrap import find_people_warning, read_policy_file, store_first_policy_draft
+from coordinator.server.settings import (
+    DEFAULT_PORT,
+    POLICY_FILE,
+    CoordinatorSettings,
+    DataDirOption,
+    add_directory_option,
+    in_directory,
+)
+from quorumseal.cli.options import CommandOptions, read_name
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_warnings import find_unused_roles
+from quorumseal.record.severity import Severity
+from quorumseal.rpc.addresses import is_loopback
+from quorumseal.rpc.invitations import Invitation
+from quorumseal.statements.policy_settings import PolicySettings
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import shell_quote
+
+ABOUT: Final = """\
+Create a coordinator's data directory, and print an invitation for each initial
+signer. The signers generate their keys and sign the first policy on their own
+computers. For example:
+
+  quorumseal coordinator init acme --product widget \\
+    --signer alice=engineering --signer bob=security --signer carol=release \\
+    --address coordinator.acme.example
+
+To release from CI to a registry, replace --address with options like these:
+
+    --url https://releases.acme.example --publisher pypi:widget \\
+    --job github.com/acme/widget=456789 --account alice=583231
+
+Each ID is the number by which GitHub or GitLab identifies the repository or
+the account. Repeat --account for each person who may push release tags. A
+repository that is not on github.com is assumed to be on GitLab."""
+_SET_SOURCE: Final = (
+    "Before you commit the workflow, set its SOURCE to your own copy of the Quorumseal repository. "
+    "Quorumseal is not on PyPI yet, so a package with that name could be anyone's."
+)
+_WITH_STATUS_URL: Final = (
+    "Trust files will check for revocations at {url}. While that server is down, your users' "
+    '"quorumseal verify" can fail unless they add --offline.'
+)
+_WITHOUT_STATUS_URL: Final = (
+    "The policy has no status_url (see --url), so a revoked release will still verify for users who do not "
+    "download a new status.json."
+)
+
+
+class Options(CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions):
+    """The options of ``quorumseal coordinator init``."""
+
+    organization: str
+    product: list[str]
+    signer: list[tuple[str, set[str]]]
+    policy: str | None
+    demo: bool
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("organization", metavar="ORGANIZATION", type=read_name, help="a name, such as acme")
+    parser.add_argument(
+        "--product",
+        metavar="NAME",
+        type=read_name,
+        action="append",
+        default=[],
+        help="a product that you release (repeatable)",
+    )
+    parser.add_argument(
+        "--signer",
+        metavar="NAME=ROLE",
+        type=_read_signer,
+        action="append",
+        default=[],
+        help="an initial signer and their comma-separated roles (repeatable)",
+    )
+    parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
+    release_pipeline.add_pipeline_options(parser)
+    add_layout_options(parser)
+    add_directory_option(parser)
+    parser.add_argument("--demo", action="store_true", help=SUPPRESS)
+
+
+def run(options: Options) -> int:
+    policy_file = _choose_policy_file(options)
+    organisation, _ = read_initial_signers(policy_file, options.policy or POLICY_FILE)
+    if options.policy is not None and organisation != options.organization:
+        reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
+        raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")
+    config = read_policy_config(policy_file)
+    policy = config.settings
+    warnings = notice_texts(find_unused_roles(*preview_first_policy(config, at=datetime.now(UTC))))
+    if options.url and not options.address:
+        options.address = f"{options.url[1]}:{DEFAULT_PORT}"
+    with (
+        in_directory(options.data_dir) as directory,
+        making_directory(directory, organisation, read_layout(options)) as settings,
+    ):
+        write_new_file(directory, POLICY_FILE, policy_file.encode())
+        with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
+            invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
+            if options.job:
+                voucher = invitations.pop(release_pipeline.JOB_MACHINE).key
+                release_pipeline.enroll_job_machine(transaction, settings, voucher)
+        with directory.settings_file.open("a") as file:
+            file.writelines(_addon_settings(options))
+    jobs = (policy.jobs or ()) if options.job else ()
+    workflows = {job.workflow: release_pipeline.write_workflow(job, settings) for job in jobs}
+    if options.json:
+        lines = {name: str(invitation) for name, invitation in invitations.items()}
+        places = {"directory": str(directory.path), "address": settings.address}
+        print_json(
+            {"done": True, **places, "invitations": lines, "workflows": workflows, "warnings": warnings}
+        )
+    else:
+        _draw(settings, policy, invitations, workflows, warnings)
+    return ExitCode.DONE
+
+
+def _addon_settings(options: Options) -> Iterator[str]:
+    """Yield the tables of ``coordinator.toml`` that enable CI jobs and the dashboard."""
+    if options.job:
+        yield f'\n[ci]\njob_key = "{JOB_KEY}"\n'
+    if options.url or options.dashboard:
+        yield "\n[dashboard]  # It has no login of its own, so your web server must require one.\n"
+    if options.dashboard:
+        yield f'listen = "{options.dashboard[0]}"\n'
+    if options.url:
+        yield f'url = "{options.url[0]}"\nbehind_sign_in = true\n'
+
+
+def _choose_policy_file(options: Options) -> str:
+    drafting = options.product, options.signer, options.demo, options.job, options.account, options.publisher
+    if options.policy is not None and not any(drafting):
+        return read_policy_file(options.policy)
+    if options.policy is not None or not (options.product and options.signer):
+        reason = "This command needs either both --product and --signer, or --policy alone"
+        command = "quorumseal coordinator init --help"
+        raise UserFacingError("usage.arguments", reason, "To see an example:", command=command)
+    roles_of: dict[str, set[str]] = defaultdict(set)
+    for name, roles in options.signer:
+        roles_of[name] |= roles
+    products = list(dict.fromkeys(options.product))
+    settings = release_pipeline.suggest_settings(options, products, demo=options.demo)
+    return suggest_policy_file(options.organization, products, roles_of, settings)
+
+
+def _read_signer(text: str) -> tuple[str, set[str]]:
+    name, _, roles = text.partition("=")
+    if not roles:
+        raise ArgumentTypeError("expected NAME=ROLE, such as alice=engineering")
+    return read_name(name), set(map(read_name, roles.split(",")))
+
+
+def _draw(
+    settings: CoordinatorSettings,
+    policy: PolicySettings,
+    invitations: Mapping[str, Invitation],
+    workflows: Mapping[str, str],
+    warnings: list[str],
+) -> None:
+    screen, directory = Screen(sys.stdout), settings.directory
+    name, path = settings.organisation, shell_quote(str(directory.path))
+    screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
+    if all(map(is_loopback, settings.address.split(","))):
+        screen.say(Severity.WARNING, LOOPBACK_WARNING)
+    for warning in warnings:
+        screen.say(Severity.WARNING, warning)
+    dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
+    screen.say(Severity.FACT, dependency.format(url=policy.status_url))
+    for file, text in workflows.items():
+        sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}\n")
+        screen.say(Severity.WAITING, _SET_SOURCE)
+    screen.line()
+    screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
+    draw_invitations(screen, (line for name, line in invitations.items() if name not in policy.publishers))
+    for name in sorted(policy.publishers & invitations.keys()):
+        join = f"quorumseal join {shell_quote(str(invitations[name]))} --new-key --no-passphrase --at-login"
+        screen.command("On a separate server, which will have your registry credentials, run:", join)
+    screen.line()
+    if oversize := find_people_warning(
+        settings, None
+    ):  # This comes last, so that invitations cannot hide it.
+        screen.say(Severity.WARNING, ". ".join(oversize))
+    screen.command("Start the coordinator before they join:", directory.command("coordinator run"))

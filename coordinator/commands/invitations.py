@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Creates and prints invitations for the operator's commands."""
+
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from typing import Final
+
+from coordinator.membership.operator_changes import invite
+from coordinator.membership.store import INVITATION_LIFETIME
+from coordinator.process.server_certificate import read_tls
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.storage import Transaction
+from quorumseal.rpc.invitations import Invitation, certificate_fingerprint
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import shell_quote
+
+INVITATION_LIMITS: Final = f"works once and expires in {INVITATION_LIFETIME.days} days"
+LOOPBACK_WARNING: Final = (
+    "This address is reachable only from this computer. For remote signers, use a different --address."
+)
+
+
+def invite_all(
+    transaction: Transaction,
+    settings: CoordinatorSettings,
+    names: Iterable[str],
+    *,
+    auditor: bool = False,
+    page: str | None = None,
+) -> dict[str, Invitation]:
+    """Create and store an invitation for each name. For a passkey, ``page`` is the approval page's origin."""
+    fingerprint = _fingerprint(settings)
+    return {
+        name: invite(
+            transaction,
+            name,
+            organisation=settings.organisation,
+            address=settings.address,
+            fingerprint=fingerprint,
+            auditor=auditor,
+            page=page,
+            at=datetime.now(UTC),
+        )
+        for name in names
+    }
+
+
+def make_address_invitations(settings: CoordinatorSettings, names: Iterable[str]) -> dict[str, Invitation]:
+    """Return invitations that only give members the coordinator's address.
+
+    The secrets in these invitations are not registered in the database, so they cannot be used to enroll.
+    """
+    fingerprint = _fingerprint(settings)
+    organisation, address = settings.organisation, settings.address
+    return {
+        name: Invitation(name=name, organisation=organisation, address=address, fingerprint=fingerprint)
+        for name in names
+    }
+
+
+def address_for_jobs(settings: CoordinatorSettings) -> str:
+    """Return the value that CI jobs pass to ``--as-job``: the address, and any certificate fingerprint."""
+    return f"{settings.address}/{_fingerprint(settings).hex()}".removesuffix("/")
+
+
+def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:
+    """Print the ``quorumseal join`` command for each invitation."""
+    for invitation in invitations:
+        screen.command("", f"quorumseal join {shell_quote(str(invitation))}")
+
+
+def _fingerprint(settings: CoordinatorSettings) -> bytes:
+    """Return the fingerprint for agents to pin. It is empty for a CA-issued certificate, which can change."""
+    tls = read_tls(settings.tls_certificate, settings.tls_key)
+    return certificate_fingerprint(tls.certificate) if tls.is_self_signed else b""

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The ``quorumseal coordinator invite`` command, which creates or withdraws an invitation."""
+
+import sys
+from argparse import ArgumentParser
+from contextlib import closing
+from typing import Final
+
+from coordinator.commands.invitations import INVITATION_LIMITS, draw_invitations, invite_all
+from coordinator.membership.operator_changes import withdraw
+from coordinator.server.bootstrap import store_first_policy_draft
+from coordinator.server.database_checks import check_database
+from coordinator.server.settings import (
+    POLICY_FILE,
+    CoordinatorSettings,
+    DataDirOption,
+    add_directory_option,
+    in_directory,
+    read_settings,
+)
+from coordinator.storage.storage import Storage
+from quorumseal.addon_api.hooks import PASSKEY_INVITER
+from quorumseal.cli.options import CommandOptions, read_name
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import shell_quote
+
+ABOUT: Final = """\
+Invite a new signer or an auditor, and print the command that they run to join.
+This replaces their earlier invitation. The coordinator can keep running.
+
+Anyone who joins can read the log. Only the policy administrators can give them
+a role."""
+
+
+class Options(CommandOptions, DataDirOption):
+    """The options of ``quorumseal coordinator invite``."""
+
+    name: str
+    auditor: bool
+    phone: bool
+    withdraw: bool
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME", type=read_name, help="the name to use for them in the policy")
+    kind = parser.add_mutually_exclusive_group()
+    kind.add_argument("--auditor", action="store_true", help="invite a read-only member with no signing key")
+    kind.add_argument("--phone", action="store_true", help="invite a signer who approves with a passkey")
+    kind.add_argument("--withdraw", action="store_true", help="cancel the invitation and any pending keys")
+    add_directory_option(parser)
+
+
+def run(options: Options) -> int:
+    with in_directory(options.data_dir) as directory:
+        settings = read_settings(directory)
+        with closing(Storage(settings.database, settings.organisation)) as storage:
+            if options.withdraw:
+                _withdraw(storage, options.name, as_json=options.json)
+            elif options.phone:
+                _invite_passkey(settings, storage, options.name, as_json=options.json)
+            else:
+                _invite(settings, storage, options.name, auditor=options.auditor, as_json=options.json)
+    return ExitCode.DONE
+
+
+def _invite(
+    settings: CoordinatorSettings, storage: Storage, name: str, *, auditor: bool, as_json: bool
+) -> None:
+    is_created = check_database(settings, storage) is not None
+    with storage.writing() as transaction:
+        if not is_created and (name in store_first_policy_draft(transaction, settings)) == auditor:
+            raise _initial_setup_error(settings, name, auditor=auditor)
+        invitations = invite_all(transaction, settings, [name], auditor=auditor)
+    if as_json:
+        print_json({"done": True, "invitation": str(invitations[name])})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(Severity.FACT, f"Invited {name} to {settings.organisation}{' as an auditor' * auditor}.")
+    screen.line(f"Send them this invitation privately. It {INVITATION_LIMITS}.")
+    draw_invitations(screen, invitations.values())
+
+
+def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
+    if check_database(settings, storage) is None:
+        reason = f"{settings.organisation} has not been created yet, and initial signers cannot use a phone"
+        raise UserFacingError("usage.arguments", reason, "Use --phone after the initial setup is complete.")
+    inviter = PASSKEY_INVITER.load()
+    page = inviter.read_page(settings.directory.settings_file)
+    with storage.writing() as transaction:
+        invitations = invite_all(transaction, settings, [name], page=page)
+    inviter.show_invitation(invitations[name], page, as_json=as_json)
+
+
+def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: bool) -> UserFacingError:
+    if auditor:
+        reason = f"{name} is an initial signer, so they cannot be invited as an auditor"
+        return UserFacingError("usage.arguments", reason, "Run the command again without --auditor.")
+    policy_file = shell_quote(str(settings.directory.path / POLICY_FILE))
+    return UserFacingError(
+        "usage.arguments",
+        f"{settings.organisation} has not been created yet, and {name} is not one of its initial signers",
+        f"Wait until the initial setup is complete, or add {name} to {policy_file}. Then run:",
+        command=f"quorumseal coordinator invite {name}",
+    )
+
+
+def _withdraw(storage: Storage, name: str, *, as_json: bool) -> None:
+    with storage.writing() as transaction:
+        if not withdraw(transaction, name):
+            next_step = (
+                f'To block keys that are in the policy, members can run "quorumseal key block {name}".'
+            )
+            raise UserFacingError("invitation.unknown", f"{name} has no invitation to withdraw", next_step)
+    if as_json:
+        print_json({"done": True})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(Severity.FACT, f"Withdrew the invitation for {name}.")
+    screen.add("Keys that were enrolled with this invitation are now rejected, unless the policy lists them.")

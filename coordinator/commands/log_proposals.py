@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Drafts the two changes that an operator can propose to the administrators: a new log key or a new log."""
+
+import os
+from datetime import UTC, datetime
+from pathlib import Path
+
+from coordinator.log.head import load_head
+from coordinator.membership.operator_changes import put_drafted
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.storage import Storage
+from quorumseal.cli.prompts import read_passphrase
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.key_loader import add_second_key, create_key_file
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+
+
+def make_log_key(settings: CoordinatorSettings) -> str:
+    """Generate a log key in the data directory, and return its file name.
+
+    The name has a random part, because a running coordinator caches keys by name and would not reload a name
+    that was reused.
+    """
+    name = f"log-{datetime.now(UTC):%Y-%m-%d}-{os.urandom(2).hex()}.key"
+    locked_by = settings.passphrase_file
+    create_key_file(
+        settings.source_of(name), None if locked_by is None else read_passphrase(str(locked_by), "")
+    )
+    return _give_to_service(settings, name)
+
+
+def make_hybrid(settings: CoordinatorSettings, log_key: str) -> str:
+    """Add a second-key file in the data directory to a classical key, and return the ``log_key`` value."""
+    source = settings.source_of(log_key)
+    hybrid = add_second_key(source, settings.directory.path.absolute())
+    return log_key if hybrid == source else _give_to_service(settings, Path(hybrid).name)
+
+
+def _give_to_service(settings: CoordinatorSettings, name: str) -> str:
+    # The service runs as an unprivileged user, which must be able to read files that root created.
+    if os.geteuid() == 0:
+        directory = settings.directory.path.stat()
+        os.chown(settings.source_of(name), directory.st_uid, directory.st_gid, follow_symlinks=False)
+    return name
+
+
+def propose_log(
+    storage: Storage, key: Key, *, origin: str, also_blocked: frozenset[str] = frozenset()
+) -> None:
+    """Store an unsigned proposal to use ``key`` as the log key. A changed ``origin`` starts a new log."""
+    at = truncate_to_milliseconds(datetime.now(UTC))
+    with storage.writing() as transaction:
+        if (head := load_head(transaction)) is None:
+            raise QuorumsealError("coordinator.not_founded")
+        proposal = draft_log_change(
+            head.state, transaction, origin=origin, log_key=key, at=at, also_blocked=also_blocked
+        )
+        put_drafted(transaction, proposal, at=at)

@@ -1,0 +1,251 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Creates a coordinator's data directory, including its log key, TLS certificate, and settings file."""
+
+import os
+import shutil
+from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Final
+from urllib.parse import parse_qs, urlsplit
+
+from coordinator.membership.store import load_membership
+from coordinator.process.server_certificate import make_self_signed
+from coordinator.server.settings import (
+    DEFAULT_PORT,
+    LOOPBACK_BY_WILDCARD,
+    POLICY_FILE,
+    SETTINGS_FILE,
+    CoordinatorSettings,
+    DataDirectory,
+    are_reachable,
+    find_free_port,
+    is_address,
+    locate_database,
+    port_of,
+    read_settings,
+    setting_line,
+    with_port,
+)
+from coordinator.storage.storage import Storage
+from quorumseal.cli.prompts import read_passphrase
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.keys.key_loader import create_key_file
+from quorumseal.rpc.addresses import host_of, is_loopback
+from quorumseal.rpc.invitations import SERVER_NAME
+from quorumseal.system.files import write_private_file
+from quorumseal.terminal.untrusted_text import shell_quote
+
+_DATABASE: Final = "coordinator.db"
+_LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"
+JOB_KEY: Final = "job.key"
+_OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, JOB_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
+_SETTINGS: Final = """\
+# Settings for the Quorumseal coordinator. See docs/reference/coordinator-settings.md.
+# Relative paths are relative to this directory.
+{organization}
+{address}  # The address that agents connect to. It is included in invitations.
+{listen}
+{database}
+{publish_to}  # The directory where bundles and status.json are written.
+
+{log_key}
+{passphrase_file}{high_water_mark}  # Detects rollbacks. Keep it on another disk, and out of backups.
+{tls_certificate}
+{tls_key}
+
+# The address for Prometheus metrics and health checks, which need no authentication.
+{metrics}
+"""
+
+
+class DataDirOptions(Frozen):
+    """The settings that were requested for a new data directory. None selects the default."""
+
+    address: str | None
+    listen: str | None
+    database: str | None
+    publish_to: str | None
+    passphrase_file: str | None
+    metrics: str | None = None
+
+
+class LayoutOptions:
+    """The options that ``add_layout_options`` adds."""
+
+    address: str | None
+    listen: str | None
+    database: str | None
+    publish_to: str | None
+    passphrase_file: str | None
+    metrics: str | None
+
+
+def add_layout_options(parser: ArgumentParser) -> None:
+    """Add the options that configure a new data directory, which ``init`` and ``restore`` share."""
+    parser.add_argument(
+        "--address",
+        metavar="HOST:PORT",
+        type=_read_address,
+        help=f"the address that agents connect to (default port: {DEFAULT_PORT})",
+    )
+    parser.add_argument(
+        "--listen", metavar="HOST:PORT", type=_read_listen, help="where to listen (default: --address's port)"
+    )
+    parser.add_argument("--metrics", metavar="HOST:PORT", type=_read_listen, help="serve Prometheus metrics")
+    parser.add_argument(
+        "--database", metavar="URL", type=_read_database, help="postgresql://USER@HOST/NAME (default: SQLite)"
+    )
+    parser.add_argument(
+        "--publish-to",
+        metavar="DIR",
+        help="where to write bundles (default: published/ in the data directory)",
+    )
+    parser.add_argument(
+        "--passphrase-file", metavar="FILE", help="encrypt the log key with the passphrase in this file"
+    )
+
+
+def read_layout(options: LayoutOptions) -> DataDirOptions:
+    return DataDirOptions(
+        address=options.address,
+        listen=options.listen,
+        database=options.database,
+        publish_to=options.publish_to,
+        passphrase_file=options.passphrase_file,
+        metrics=options.metrics,
+    )
+
+
+@contextmanager
+def making_directory(
+    directory: DataDirectory, organisation: str, layout: DataDirOptions
+) -> Iterator[CoordinatorSettings]:
+    """Create the keys and the settings file, and yield the settings. If the block fails, delete the files."""
+    address, listen = _choose_addresses(layout)
+    if taken := [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]:
+        reason = f"{shell_quote(str(directory.path / taken[0]))} already exists, and will not be overwritten"
+        raise UserFacingError("usage.exists", reason, "Specify a different directory with --data-dir.")
+    is_new = not os.path.lexists(directory.path)
+    try:
+        _make_private_directory(directory.path)
+        # Creating this file claims the directory. If two commands race, the command that fails here must not
+        # delete the other command's files.
+        write_new_file(
+            directory, SETTINGS_FILE, _settings_text(organisation, address, listen, layout).encode()
+        )
+    except UserFacingError:
+        if is_new:
+            with suppress(OSError):
+                directory.path.rmdir()
+        raise
+    try:
+        passphrase = read_passphrase(layout.passphrase_file, "") if layout.passphrase_file else None
+        create_key_file(str(directory.path / _LOG_KEY), passphrase)
+        tls = make_self_signed(dict.fromkeys([SERVER_NAME, *map(host_of, address.split(","))]))
+        write_new_file(directory, _TLS_KEY, tls.key)
+        write_new_file(directory, _CERTIFICATE, tls.certificate)
+        yield read_settings(directory)
+    except BaseException:
+        if is_new:
+            shutil.rmtree(directory.path, ignore_errors=True)
+        for name in (*_OWN_FILES, f"{_DATABASE}-wal", f"{_DATABASE}-shm"):
+            with suppress(OSError):
+                (directory.path / name).unlink()
+        raise
+
+
+def open_unused_database(settings: CoordinatorSettings) -> Storage:
+    """Open or create the database. Reject it if it has a log, or if another setup has started in it."""
+    storage = Storage(settings.database, settings.organisation, create=True)
+    with ExitStack() as unless_returned:
+        unless_returned.callback(storage.close)
+        with storage.reading() as transaction:
+            if transaction.size or load_membership(transaction).bootstrap is not None:
+                reason = f"Another coordinator for {settings.organisation} already uses that database"
+                next_step = "Use an empty database. For a standby, copy the existing data directory instead."
+                raise UserFacingError("usage.exists", reason, next_step)
+        unless_returned.pop_all()
+    return storage
+
+
+def write_new_file(directory: DataDirectory, name: str, data: bytes) -> None:
+    """Create a private file in the data directory. Fail if the file already exists."""
+    with write_private_file(str(directory.path / name), replace=False) as file:
+        file.write(data)
+
+
+def _make_private_directory(path: Path) -> None:
+    try:
+        path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    except OSError as error:
+        reason = f"Cannot write to {shell_quote(str(path))}: {error.strerror}"
+        next_step = "Fix the problem, or specify a different directory with --data-dir."
+        raise UserFacingError("usage.file", reason, next_step) from None
+
+
+def _settings_text(organisation: str, address: str, listen: str, layout: DataDirOptions) -> str:
+    values = {
+        "organization": organisation,
+        "address": address,
+        "listen": listen,
+        "database": layout.database or _DATABASE,
+        "publish_to": str(Path(layout.publish_to).absolute()) if layout.publish_to else "published",
+        "log_key": _LOG_KEY,
+        "high_water_mark": _MARK,
+        "tls_certificate": _CERTIFICATE,
+        "tls_key": _TLS_KEY,
+    }
+    lines = {name: setting_line(name, value) for name, value in values.items()}
+    locked = layout.passphrase_file and str(Path(layout.passphrase_file).absolute())
+    return _SETTINGS.format(
+        metrics=setting_line("metrics", layout.metrics) if layout.metrics else '# metrics = "127.0.0.1:7444"',
+        **lines,
+        passphrase_file=f"{setting_line('passphrase_file', locked)}\n" if locked else "",
+    )
+
+
+def _choose_addresses(layout: DataDirOptions) -> tuple[str, str]:
+    """Return the ``address`` and ``listen`` settings. By default, only this computer can connect."""
+    first = (layout.address or f"127.0.0.1:{DEFAULT_PORT}").split(",")[0]
+    listen = layout.listen or (first if is_loopback(first) else f"0.0.0.0:{port_of(first)}")
+    if layout.address is None and host_of(listen) in LOOPBACK_BY_WILDCARD:
+        reason = "Invitations need the coordinator's public address, but --address was not specified"
+        raise UserFacingError(
+            "usage.arguments", reason, "Specify the address, as in --address coordinator.acme.example."
+        )
+    if port_of(listen) == 0:
+        if layout.address is not None:
+            reason = "--address cannot be used when --listen has port 0"
+            raise UserFacingError("usage.arguments", reason, "Specify a fixed port in --listen.")
+        try:
+            listen = with_port(listen, find_free_port(listen))
+        except OSError as error:
+            reason = f"Cannot listen on {listen}: {error.strerror}"
+            raise UserFacingError("usage.arguments", reason, "Use an address of this computer.") from None
+    return layout.address or listen, listen
+
+
+def _read_address(text: str) -> str:
+    whole = ",".join(part if is_address(part) else f"{part}:{DEFAULT_PORT}" for part in text.split(","))
+    if not are_reachable(whole):
+        raise ArgumentTypeError(f"expected an address such as coordinator.acme.example:{DEFAULT_PORT}")
+    return whole
+
+
+def _read_listen(text: str) -> str:
+    if not is_address(text):
+        raise ArgumentTypeError(f"expected an address such as 0.0.0.0:{DEFAULT_PORT}")
+    return text
+
+
+def _read_database(text: str) -> str:
+    try:
+        url = urlsplit(text)
+    except ValueError:  # For a ValueError, argparse would print the text, which may contain a password.
+        raise ArgumentTypeError("expected a URL such as postgresql://USER@HOST/NAME") from None
+    if url.password or "password" in parse_qs(url.query):
+        raise ArgumentTypeError("put the password in ~/.pgpass, because other users can see the command line")
+    return locate_database(text, Path())

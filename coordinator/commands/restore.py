@@ -1,0 +1,299 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Restores the database from files. A backup replaces the database, and a log export adds entries to it.
+
+The restored database is then compared with the status files that consumers may already have. If a restored
+database were missing a published revocation, the coordinator would sign a fresh status file without it, and
+the revoked release would verify again. The published status file reveals such a loss even if every witness
+that knows about the revocation is offline.
+"""
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from datetime import UTC, datetime, timedelta
+from hashlib import sha256
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from coordinator.log.backup import examine_backup, is_backup, restore_backup
+from coordinator.log.head import LogHead, load_head
+from coordinator.log.log_import import import_log, organization_in
+from coordinator.log.rollback_detector import MISSING_STATUS_KIND, excuse_witness, list_awaited
+from coordinator.membership.operator_changes import withdraw_drafted
+from coordinator.publishing.documents import STATUS_NAME
+from coordinator.server.database_checks import other_log_key
+from coordinator.server.monitoring_server import fetch_health
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.errors import RESTORE
+from coordinator.storage.storage import Storage, Transaction
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.status_file import VerifiedStatus, open_status
+from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.replay import index_keys
+from quorumseal.replay.key_blocks import listed_keys
+from quorumseal.replay.log_state import LogState, outcomes_of
+from quorumseal.rpc.transfer_files import Item, is_transfer_file, read_transfer_file
+from quorumseal.rpc.transport import LogPage
+from quorumseal.system.files import open_regular_file, read_bytes
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.screen import count_meter
+from quorumseal.terminal.untrusted_text import shell_quote
+
+_DESCRIPTION: Final = "the published status file"
+
+
+class RestoreResult(Frozen):
+    """The state of the database after a restore."""
+
+    head: LogHead | None
+    former: str | None = None
+    """Where the previous database was moved, if it was replaced."""
+    conflicting: tuple[Path, ...] = ()
+    """The log exports that were not imported, because they are from another side of a split view."""
+    also_blocked: frozenset[str] = frozenset()
+    """The IDs of the keys that are blocked in those exports."""
+
+    @property
+    def entries(self) -> int:
+        return 0 if self.head is None else self.head.state.size
+
+    def require_state(self) -> LogState:
+        """Return the log state, or raise an error if the restored database has an empty log."""
+        if self.head is None:
+            reason = "That backup was made before the organization was created"
+            raise UserFacingError("backup.unusable", reason, "Use a newer backup.")
+        return self.head.state
+
+
+def find_organization(files: Sequence[Path]) -> str:
+    """Return the organization that the files claim to belong to. The files can include at most one backup."""
+    organisation, *others = dict.fromkeys(map(_organization_of, files))
+    if others:
+        reason = f"These files belong to different organizations: {organisation} and {others[0]}"
+        raise UserFacingError("usage.arguments", reason, "Specify the files of only one organization.")
+    if sum(map(is_backup, files)) > 1:
+        raise UserFacingError("usage.arguments", "Only one backup can be restored", "Specify the newest one.")
+    return organisation
+
+
+def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool) -> RestoreResult:
+    """Restore the backup among ``files``, if there is one, and then import each log export.
+
+    If ``has_key`` is true, an imported log must be signed with one of this coordinator's log keys. Otherwise,
+    nothing here proves that the log is authentic, and the policy administrators must confirm it when they
+    sign the proposal for a new log. In that case, an export that conflicts with the database contributes only
+    its key blocks, because the agents on both sides of a split view must be able to accept the new log.
+    """
+    former = None
+    for backup in filter(is_backup, files):
+        check_stopped(settings)
+        _, former = restore_backup(settings.database, backup, settings.organisation)
+
+    def check_own(head: LogHead) -> None:
+        if has_key and head.state.policy.log.key not in settings.public_log_keys():
+            raise other_log_key(settings)
+
+    # Import the longest export first, because a shorter export may end before the log key was rotated.
+    lengths = {path: _count_entries(path) for path in files if not is_backup(path)}
+    conflicts: dict[Path, UserFacingError] = {}
+    for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
+        with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
+            items = _showing_progress(copy, lengths[copy])
+            try:
+                import_log(storage, items, at=datetime.now(UTC), check=check_own)
+            except UserFacingError as error:
+                if has_key or error.code != "log.fork":
+                    raise
+                conflicts[copy] = error
+    sides = [(*_read_alone(copy, settings.organisation), error) for copy, error in conflicts.items()]
+    with closing(Storage(settings.database, settings.organisation)) as storage, storage.reading() as reader:
+        restored = RestoreResult(head=load_head(reader), former=former, conflicting=tuple(conflicts))
+        for side, outcomes, conflict in sides:
+            state = restored.require_state()
+            # Skipping the export must lose no policy, release, or revocation. The check of the policy also
+            # keeps a member from supplying blocks from an invented organization that has the same name.
+            if side.policy.digest not in state.policy.lineage or outcomes - {*outcomes_of(state, reader)}:
+                raise conflict
+            blocked = side.blocked & listed_keys(state.policy, state.root)
+            restored = replace(restored, also_blocked=restored.also_blocked | blocked)
+    return restored
+
+
+def _read_alone(copy: Path, organisation: str) -> tuple[LogState, set[Outcome]]:
+    """Verify a log export in a temporary database, and return its last state and its outcomes."""
+    with (
+        TemporaryDirectory() as directory,
+        closing(Storage(str(Path(directory, "export.db")), organisation, create=True)) as storage,
+    ):
+        state = import_log(storage, read_transfer_file(str(copy)), at=datetime.now(UTC)).state
+        with storage.reading() as reader:
+            return state, {*outcomes_of(state, reader)}
+
+
+def continue_without(storage: Storage, names: Sequence[str]) -> None:
+    """Stop waiting for these witnesses to report, after a restore, how much of the log they had read.
+
+    If the coordinator is not waiting for one of the named witnesses, this function fails and changes nothing.
+    """
+    with storage.writing() as transaction:
+        awaited = list_awaited(transaction, load_head(transaction))
+        for name in names:
+            if name not in awaited:
+                raise UserFacingError(
+                    "usage.arguments",
+                    f"--without specifies {shell_quote(name)}, but the coordinator is waiting for "
+                    f"{names_text(awaited) if awaited else 'no witness'}",
+                    "Specify only witnesses that have not connected since the restore. To list them:",
+                    command="quorumseal coordinator restore",
+                )
+            excuse_witness(transaction, name)
+
+
+def is_stopped(settings: CoordinatorSettings) -> bool:
+    """Return whether this data directory's coordinator is not running."""
+    try:
+        return fetch_health(settings) is None
+    except TimeoutError:  # The coordinator is running, but is not responding.
+        return False
+
+
+def check_stopped(settings: CoordinatorSettings) -> None:
+    """Raise an error if this data directory's coordinator is running."""
+    if not is_stopped(settings):
+        reason = "Nothing was changed, because the coordinator is still running"
+        next_step = "Stop the coordinator and its standbys, and run this command again."
+        raise UserFacingError("coordinator.running", reason, next_step)
+
+
+def _organization_of(file: Path) -> str:
+    with open_regular_file(str(file)):
+        pass  # Opening the file raises a specific error if it cannot be read.
+    if is_backup(file):
+        return examine_backup(file, None)[0]
+    if is_transfer_file(str(file)):
+        return organization_in(read_transfer_file(str(file)))
+    reason = f"{shell_quote(str(file))} is neither a backup nor a log export"
+    next_step = "To export the log, any member can run:"
+    raise UserFacingError("backup.unusable", reason, next_step, command="quorumseal fetch --log FILE")
+
+
+def _count_entries(copy: Path) -> int:
+    return sum(len(item.entries) for item in read_transfer_file(str(copy)) if isinstance(item, LogPage))
+
+
+def _showing_progress(copy: Path, total: int) -> Iterator[Item]:
+    show, done = count_meter("Checking entries"), 0
+    try:
+        for item in read_transfer_file(str(copy)):
+            yield item
+            done += len(item.entries) if isinstance(item, LogPage) else 0
+            show(done, total)
+    finally:
+        show(total, total)
+
+
+def is_status_file(file: Path) -> bool:
+    """Return whether the file's name suggests a status file. The file's contents are verified later."""
+    return file.suffix == ".json"
+
+
+def find_status_files(settings: CoordinatorSettings, files: Sequence[Path]) -> list[Path]:
+    """Return the status files among ``files``, followed by the status files in the publish directories."""
+    published = (directory / STATUS_NAME for directory in settings.publish_to)
+    return [*filter(is_status_file, files), *filter(os.path.lexists, published)]
+
+
+def compare_with_published(
+    settings: CoordinatorSettings, files: Sequence[Path], *, forget_earlier: bool
+) -> UserFacingError | None:
+    """Return an error if a status file contains a policy or an outcome that is missing from the database.
+
+    Such a file is stored in the database, which stops all coordinators from writing. Every later comparison
+    checks the stored file again, and deletes it once the entries have been recovered. With
+    ``forget_earlier``, the operator accepts the loss, and the stored files are deleted without being checked.
+    """
+    # The files are read first, because a running coordinator may publish newer ones at any time.
+    contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
+    failure = unverifiable = None
+    with closing(Storage(settings.database, settings.organisation)) as storage, storage.writing() as writer:
+        if (head := load_head(writer)) is None:
+            return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
+        compared = [(f"{_DESCRIPTION} {shell_quote(str(file))}", data) for file, data in contents.items()]
+        for name, data in writer.kv_items(MISSING_STATUS_KIND).items():
+            writer.kv_put(MISSING_STATUS_KIND, name, None)
+            if not forget_earlier:
+                compared.append((f"{_DESCRIPTION} from an earlier comparison", data))
+        for description, data in compared:
+            try:
+                status = _verify(description, data, head.state)
+            except UserFacingError as error:  # Raising now would roll back the results for the other files.
+                unverifiable = unverifiable or error
+                continue
+            if lost := _find_lost(status, head.state, writer):
+                writer.kv_put(MISSING_STATUS_KIND, sha256(data).hexdigest(), data)
+                failure = failure or _incomplete(description, lost)
+        if failure is not None:
+            withdraw_drafted(writer)
+        elif unverifiable is not None:
+            raise unverifiable
+    return failure
+
+
+def _read_status_file(file: Path) -> bytes:
+    """Treat an unreadable file as an empty one, which fails verification like any other invalid file."""
+    try:
+        return read_bytes(str(file), MAX_DOCUMENT_BYTES)
+    except QuorumsealError:
+        return b""
+
+
+def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
+    # Pin the first root of trust, because the file may predate the current root. The file's age is
+    # irrelevant.
+    trust = TrustFile(
+        organisation=state.root.organisation,
+        root=state.signed.root_digests[0],
+        status_required=True,
+        max_signed_age=timedelta.max,
+        max_witnessed_age=timedelta.max,
+    )
+    try:
+        return open_status(data, trust)
+    except QuorumsealError:
+        raise _unverifiable(description) from None
+
+
+def _find_lost(status: VerifiedStatus, state: LogState, reader: Transaction) -> str | None:
+    """Describe what the status file contains that is missing from the database, or return None."""
+    stored = {outcome.commit for outcome in outcomes_of(state, reader)}
+    if revocations := {outcome.commit for outcome in status.revocations} - stored:
+        return count_text(len(revocations), "revocation or hold", "revocations or holds")
+    if not reader.find(index_keys.policy(status.policy.digest)):
+        return "a policy"
+    if releases := set(status.commits) - stored:
+        return count_text(len(releases), "release", "releases")
+    return None
+
+
+def _incomplete(description: str, lost: str) -> UserFacingError:
+    return UserFacingError(
+        "backup.behind_status",
+        f"{description} contains {lost} that the database does not have",
+        "The coordinator has stopped writing, and any proposal for a new log has been withdrawn. If no "
+        "member has the missing entries, move that status file away, repeat this command with "
+        "--no-status, and then immediately repeat any lost revocations, holds, and policy changes. "
+        'Otherwise, ask a member for a newer log export ("quorumseal fetch --log FILE"), and restore it:',
+        command=RESTORE,
+    )
+
+
+def _unverifiable(description: str) -> UserFacingError:
+    return UserFacingError(
+        "backup.unusable",
+        f"{description} cannot be verified as a status file of this organization",
+        "Replace the invalid file with the status.json that your users download, and run this command again.",
+    )

@@ -1,0 +1,404 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The ``quorumseal coordinator restore`` command, which recovers the log or proposes a new log."""
+
+import os
+import sys
+from argparse import ArgumentParser
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Final
+
+from coordinator.commands.invitations import LOOPBACK_WARNING, draw_invitations, make_address_invitations
+from coordinator.commands.log_proposals import make_log_key, propose_log
+from coordinator.commands.new_data_dir import (
+    DataDirOptions,
+    LayoutOptions,
+    add_layout_options,
+    making_directory,
+    open_unused_database,
+    read_layout,
+)
+from coordinator.commands.restore import (
+    RestoreResult,
+    check_stopped,
+    compare_with_published,
+    continue_without,
+    find_organization,
+    find_status_files,
+    is_status_file,
+    is_stopped,
+    restore,
+)
+from coordinator.log.backup import abandon_database
+from coordinator.log.rollback_detector import list_awaited
+from coordinator.publishing.documents import STATUS_NAME
+from coordinator.server.bootstrap import origin_of
+from coordinator.server.database_checks import check_database
+from coordinator.server.settings import (
+    CoordinatorSettings,
+    DataDirectory,
+    DataDirOption,
+    add_directory_option,
+    change_setting,
+    in_directory,
+    read_settings,
+)
+from coordinator.storage.engines import address_of
+from coordinator.storage.storage import Storage
+from quorumseal.cli.options import CommandOptions
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.signers import Key
+from quorumseal.messages.formatting import root_text
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.record.severity import Severity
+from quorumseal.rpc.addresses import is_loopback
+from quorumseal.statements.policy_settings import agent_keys_of
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import shell_quote
+
+ABOUT: Final = """\
+Restore the log from a backup, or from a log export that any member can make
+with "quorumseal fetch --log FILE".
+
+A backup replaces the database, so stop the coordinator first. The previous
+database is kept. A log export adds the entries that are missing from the
+database. With --database, the log is restored to that database, and the
+settings are updated to use it.
+
+A restored database is read-only until every witness has confirmed that it has
+no newer entries. Without FILE, this command lists the witnesses that have not
+yet done so. If the published status.json contains a policy or an outcome that
+is missing from the database, this command fails and the coordinator stops
+writing. For --new-log and --without, download status.json and specify it as a
+FILE, because the copy in the publish_to directory may be outdated.
+
+If a witness is unreachable, or if the log key or the newest entries are
+permanently lost, use --new-log to propose a new log to the policy
+administrators. Specify every member's log export, because entries that are in
+none of the files are lost. If the data directory does not exist, --new-log
+creates it. --address, --listen, --publish-to, and --passphrase-file apply only
+in that case."""
+_RISK: Final = (
+    "Any entries that only the absent witness has are lost. If such entries exist, the coordinator stops "
+    "writing when that witness returns, until the policy administrators start a new log."
+)
+
+
+class Options(CommandOptions, DataDirOption, LayoutOptions):
+    """The options of ``quorumseal coordinator restore``."""
+
+    files: list[str]
+    new_log: bool
+    without: list[str]
+    no_status: bool
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("files", nargs="*", metavar="FILE", help="a backup, log exports, or status.json")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--new-log", action="store_true", help="propose a new log with a new log key")
+    choice.add_argument(
+        "--without",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="stop waiting for this witness; if it later returns with newer entries, writing stops",
+    )
+    parser.add_argument(
+        "--no-status",
+        action="store_true",
+        help="continue without the published status.json; a revoked release may verify again",
+    )
+    add_layout_options(parser)
+    add_directory_option(parser)
+
+
+def run(options: Options) -> int:
+    files, layout = [*map(Path, options.files)], read_layout(options)
+    with in_directory(options.data_dir) as directory:
+        has_settings = os.path.lexists(directory.settings_file)
+        if logs := _backups_and_copies(files):
+            organisation = find_organization(logs)
+        elif has_settings and layout.database is None:
+            organisation = read_settings(directory).organisation
+        else:
+            reason = "A new data directory or database needs a backup or a log export, but none was specified"
+            next_step = "Specify a backup or log export as FILE, or an existing directory with --data-dir."
+            raise UserFacingError("usage.arguments", reason, next_step)
+        _require_status_file(options, files)
+        if has_settings:
+            settings = _choose_settings(directory, layout, organisation)
+            if options.new_log:
+                begun = _begin_in_place(settings, files, no_status=options.no_status)
+                _report_new_log(*begun, files, as_json=options.json)
+            else:
+                _continue_log(
+                    settings, files, options.without, no_status=options.no_status, as_json=options.json
+                )
+        elif options.new_log:
+            begun = _begin_in_new_directory(
+                directory, organisation, layout, files, no_status=options.no_status
+            )
+            _report_new_log(*begun, files, as_json=options.json)
+        else:
+            named = " ".join(map(shell_quote, _with_status_file(files)))
+            raise UserFacingError(
+                "usage.settings",
+                f"{shell_quote(str(directory.path))} does not contain the coordinator's settings and log key",
+                "Copy the settings and keys back there. If they are permanently lost, propose a new log:",
+                command=f"quorumseal coordinator restore {named} --new-log --address HOST",
+            )
+    return ExitCode.DONE
+
+
+def _require_status_file(options: Options, files: Sequence[Path]) -> None:
+    """Require the published status file, or ``--no-status``, for any option that can discard log entries."""
+    if not (options.new_log or options.without) or options.no_status or any(map(is_status_file, files)):
+        return
+    arguments = [*_with_status_file(files), *(["--new-log"] if options.new_log else [])]
+    given = [
+        *(("--without", name) for name in options.without),
+        *(("--address", options.address), ("--listen", options.listen), ("--database", options.database)),
+        *(("--publish-to", options.publish_to), ("--passphrase-file", options.passphrase_file)),
+    ]
+    arguments += [argument for option, value in given if value for argument in (option, value)]
+    raise UserFacingError(
+        "usage.arguments",
+        "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
+        "If you cannot get status.json, add --no-status. Otherwise, download it from where your users do, "
+        "save it in the current directory, and run:",
+        command=f"quorumseal coordinator restore {' '.join(map(shell_quote, arguments))}",
+    )
+
+
+def _with_status_file(files: Sequence[Path]) -> list[str]:
+    return [*map(str, files), *([] if any(map(is_status_file, files)) else [STATUS_NAME])]
+
+
+def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
+    return [file for file in files if not is_status_file(file)]
+
+
+def _choose_settings(
+    directory: DataDirectory, layout: DataDirOptions, organisation: str
+) -> CoordinatorSettings:
+    settings = read_settings(directory)
+    if layout.address or layout.listen or layout.metrics or layout.publish_to or layout.passphrase_file:
+        file = shell_quote(str(directory.settings_file))
+        reason = f"{file} already exists, so --database is the only setting that this command can change"
+        next_step = "Edit the settings file, or specify a new directory with --data-dir."
+        raise UserFacingError("usage.arguments", reason, next_step)
+    if organisation != settings.organisation:
+        reason = (
+            f"That file has the log of {organisation}, but this coordinator serves {settings.organisation}"
+        )
+        next_step = "Specify a different file, or a different directory with --data-dir."
+        raise UserFacingError("coordinator.other_organization", reason, next_step)
+    if layout.database in (None, settings.database):
+        return settings
+    check_stopped(settings)
+    return replace(settings, database=layout.database or "")
+
+
+def _restore_in_place(
+    settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
+) -> RestoreResult:
+    restored = restore(settings, _backups_and_copies(files), has_key=has_key)
+    if settings.database != (former := read_settings(settings.directory).database):
+        change_setting(settings.directory, "database", settings.database)
+        abandon_database(former)
+    return restored
+
+
+def _begin_in_place(
+    settings: CoordinatorSettings, files: Sequence[Path], *, no_status: bool
+) -> tuple[CoordinatorSettings, RestoreResult]:
+    """Restore the files and propose a new log, in an existing data directory.
+
+    The high-water mark is kept, so it still protects the old log until the administrators accept that log
+    entries were lost.
+    """
+    check_stopped(settings)
+    restored = _restore_in_place(settings, files, has_key=False)
+    restored.require_state()
+    with _explaining(restored, "no new log was proposed"):
+        if error := compare_with_published(settings, files, forget_earlier=no_status):
+            raise error
+    # Keep the old key if it still exists, because the administrators may prefer to wait for the lost entries.
+    existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
+    change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
+    settings = read_settings(settings.directory)
+    _propose_new_log(settings, restored)
+    return settings, restored
+
+
+def _begin_in_new_directory(
+    directory: DataDirectory,
+    organisation: str,
+    layout: DataDirOptions,
+    files: Sequence[Path],
+    *,
+    no_status: bool,
+) -> tuple[CoordinatorSettings, RestoreResult]:
+    with making_directory(directory, organisation, layout) as settings:
+        if layout.database is not None:
+            open_unused_database(settings).close()
+        restored = restore(settings, _backups_and_copies(files), has_key=False)
+        restored.require_state()
+        try:
+            if loss := compare_with_published(settings, files, forget_earlier=no_status):
+                raise loss
+        except UserFacingError as error:
+            error.lead = "No new log was proposed"
+            raise
+        _propose_new_log(settings, restored)
+    return settings, restored
+
+
+def _propose_new_log(settings: CoordinatorSettings, restored: RestoreResult) -> None:
+    key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
+    with closing(Storage(settings.database, settings.organisation)) as storage:
+        propose_log(
+            storage, key, origin=origin_of(settings.organisation, key), also_blocked=restored.also_blocked
+        )
+
+
+@contextmanager
+def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
+    """Add a note to any error in the block, saying that the database has already been restored."""
+    try:
+        yield
+    except UserFacingError as error:
+        error.lead = f"The database has {_entries_text(restored)} after the restore, but {consequence}"
+        error.warnings += _former_text(restored)
+        raise
+
+
+def _continue_log(
+    settings: CoordinatorSettings,
+    files: Sequence[Path],
+    without: Sequence[str],
+    *,
+    no_status: bool,
+    as_json: bool,
+) -> None:
+    restored = _restore_in_place(settings, files)
+    with (
+        _explaining(restored, "the coordinator cannot continue"),
+        closing(Storage(settings.database, settings.organisation)) as storage,
+    ):
+        if error := compare_with_published(settings, files, forget_earlier=no_status):
+            raise error
+        check_database(settings, storage)
+        if without:
+            continue_without(storage, without)
+        with storage.reading() as transaction:
+            awaited = list_awaited(transaction, restored.head)
+    if as_json:
+        print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
+        return
+    screen, directory = Screen(sys.stdout), settings.directory
+    database = shell_quote(address_of(settings.database))
+    screen.say(Severity.FACT, f"The database {database} now has {_entries_text(restored)}.")
+    for text in _former_text(restored):
+        screen.add(text)
+    if without:
+        screen.say(Severity.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
+        _warn_if_not_compared(screen, files)
+    if awaited:
+        _draw_wait(screen, directory, awaited)
+    if is_stopped(settings):
+        screen.command("To start the coordinator:", directory.command("coordinator run"))
+    else:
+        screen.command("To check that the coordinator has resumed:", directory.command("doctor"))
+
+
+def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str]) -> None:
+    names = names_text(awaited, limit=len(awaited))
+    screen.say(Severity.WAITING, f"These witnesses have not connected since the restore: {names}.")
+    screen.add(
+        "The coordinator is read-only until they connect. Once it is running, ask each witness to run any "
+        'command that connects to it, such as "quorumseal list".'
+    )
+    screen.line()
+    screen.command(
+        "If a witness is unreachable, download the published status.json to the current directory, stop "
+        "the coordinator, and propose a new log to the policy administrators:",
+        directory.command("coordinator restore status.json --new-log"),
+    )
+    # If several witnesses are missing, naming one here would suggest giving up on that particular witness.
+    name = shell_quote(awaited[0]) if len(awaited) == 1 else "NAME"
+    screen.command(
+        f"If the administrators are also unreachable, you can continue without the witness. {_RISK}",
+        directory.command(f"coordinator restore status.json --without {name}"),
+    )
+    screen.line()
+
+
+def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
+    if not any(map(is_status_file, files)):
+        screen.say(
+            Severity.WARNING,
+            "You did not specify the published status.json, so a lost revocation could go unnoticed. "
+            "If you can download that file, run this command again and include it.",
+        )
+
+
+def _report_new_log(
+    settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path], *, as_json: bool
+) -> None:
+    state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
+    lines = make_address_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
+    if as_json:
+        invitations = {name: str(invitation) for name, invitation in lines.items()}
+        proposed = {
+            "proposed": key,
+            "invitations": invitations,
+            "conflicting": [*map(str, restored.conflicting)],
+        }
+        print_json({**_restored_json(settings, restored, files), **proposed})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(
+        Severity.WAITING,
+        f"Proposed a new log for {settings.organisation}. It must be approved by {root_text(state.root)}.",
+    )
+    last_entry_at = time_text(state.witness_state.at)
+    screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")
+    screen.add("If you left out a member's log export, run this command again with it before anyone signs.")
+    screen.add("Requests that were open must be submitted again in the new log.")
+    for file in restored.conflicting:
+        text = f"{shell_quote(str(file))} conflicts with the restored log, so only its key blocks were kept."
+        screen.say(Severity.WARNING, f"{text} Give this evidence of a split view to your auditor.")
+    _warn_if_not_compared(screen, files)
+    for text in _former_text(restored):
+        screen.add(text)
+    if all(map(is_loopback, settings.address.split(","))):
+        screen.say(Severity.WARNING, LOOPBACK_WARNING)
+    screen.line()
+    screen.line(
+        "Send each member their command. It points their agent to this server and shows what to sign."
+    )
+    draw_invitations(screen, lines.values())
+    screen.command("Read the new log key's fingerprint to the administrators:", key)
+    screen.line()
+    screen.command("Start the coordinator before they join:", settings.directory.command("coordinator run"))
+
+
+def _entries_text(restored: RestoreResult) -> str:
+    return count_text(restored.entries, "log entry", "log entries")
+
+
+def _former_text(restored: RestoreResult) -> tuple[str, ...]:
+    return (f"The previous database was moved to {restored.former}.",) if restored.former else ()
+
+
+def _restored_json(
+    settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path]
+) -> dict[str, object]:
+    compared = [str(file) for file in find_status_files(settings, files)]
+    return {"done": True, "entries": restored.entries, "former": restored.former, "compared_with": compared}

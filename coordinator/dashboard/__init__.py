@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Serves a read-only web dashboard, and the HTTP API of the page for approving on a phone.
+
+The dashboard does not authenticate visitors, so it must listen on a loopback address or run behind an
+authenticating proxy. Its pages are in ``quorumseal.pages``, because audit packs contain the same pages.
+
+The coordinator starts ``service``, which reads the ``[dashboard]`` table through ``settings``. ``server``
+runs uvicorn with limits on connections. ``app`` rejects unexpected hosts, paths, and methods, and maps each
+URL to ``phone_routes`` or to a method in ``handlers``, which reads the log through ``queries`` and runs in a
+thread of ``render_pool``.
+
+The dashboard runs inside the coordinator's process, so each of these layers limits the resources that a
+visitor can use. ``cpu_budget`` limits the CPU time of every thread, however cheap or expensive a request is.
+"""

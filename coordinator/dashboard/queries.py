@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the release records for a page. Each query is limited, so that it stays cheap as the log grows."""
+
+import re
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime, timedelta
+from itertools import islice
+from typing import Final, TypeAlias
+
+from quorumseal.addon_api.host_interfaces import AddOnHost
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import ceremonies_of, newest_releases
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
+
+NOT_FOUND: Final = "dashboard.not_found"
+MAX_RELEASES: Final = 300
+"""The maximum number of releases that one query returns."""
+_BREAK_GLASS_LOOKBACK: Final = timedelta(days=92)
+_MAX_DELIVERABLE: Final = 20
+"""How many of each product's newest releases are checked for a delivery that waits for ``publish``."""
+_MAX_BREAK_GLASS: Final = 20
+
+_Name: TypeAlias = tuple[str, str]
+
+
+class Month(Frozen):
+    """A calendar month in UTC."""
+
+    start: datetime
+
+    @classmethod
+    def of(cls, at: datetime) -> "Month":
+        """Return the month that contains a time."""
+        return cls(start=datetime(at.year, at.month, 1, tzinfo=UTC))
+
+    @classmethod
+    def read(cls, text: str) -> "Month":
+        """Parse ``YYYY-MM``. Any other text raises an error that results in a "not found" page."""
+        require(re.fullmatch(r"2[0-9]{3}-(0[1-9]|1[0-2])", text) is not None, NOT_FOUND)
+        return cls.of(datetime.fromisoformat(f"{text}-01T00:00Z"))
+
+    @property
+    def next(self) -> "Month":
+        return Month.of(self.start + timedelta(days=31))
+
+    @property
+    def previous(self) -> "Month":
+        return Month.of(self.start - timedelta(days=1))
+
+    @property
+    def name(self) -> str:
+        return f"{self.start:%Y-%m}"
+
+    def has(self, at: datetime) -> bool:
+        return self.start <= at < self.next.start
+
+
+class LogSnapshot:
+    """Queries on a consistent snapshot of the log."""
+
+    def __init__(self, host: AddOnHost, state: LogState, history: LogHistory, *, at: datetime) -> None:
+        self._host, self.state, self.history, self.at = host, state, history, at
+
+    def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
+        """Yield the record for each distinct pair of a product and a version that exists in the log."""
+        for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
+            if ceremonies := ceremonies_of(self.history, product, version):
+                attachments = self._host.attachments(digests_to_read(ceremonies))
+                yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
+
+    def waiting(self) -> Iterator[ReleaseRecord]:
+        """Yield the releases that may be waiting for a decision, a witness, a report, or ``publish``."""
+        emergencies = (
+            stored.entry.ceremony or ""
+            for product in self._products()
+            for stored in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
+            if self.at - stored.entry.at < _BREAK_GLASS_LOOKBACK
+        )
+        deliverable = (
+            stored.entry.ceremony or ""
+            for product in self._products()
+            if published_targets(self.state.settings, product)
+            for stored in self.history.find(index_keys.released(product), newest=_MAX_DELIVERABLE)
+            if self.at - stored.entry.at < MAX_REQUEST_AGE
+        )
+        unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
+        open_requests = (ceremony.request for ceremony in self.state.open_ceremonies.values())
+        requested = ((request.product, request.version) for request in open_requests)
+        return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed, *deliverable))))
+
+    def first_month(self) -> Month:
+        """Return the month in which the log was created."""
+        return Month.of(self.history.find(index_keys.LOGS)[0].entry.at)
+
+    def newest_month(self) -> Month:
+        """Return the month of the most recent approved request, or the current month if there is none."""
+        newest = self.history.find(index_keys.COMMITS, newest=1)
+        return Month.of(newest[0].entry.at if newest else self.at)
+
+    def month(self, month: Month) -> tuple[list[ReleaseRecord], bool]:
+        """Return the releases approved or first requested in a month, and whether that list is complete."""
+        found = [self._within(label, month) for label in (index_keys.COMMITS, index_keys.releases())]
+        logged = sorted((*found[0], *found[1]), key=lambda stored: -stored.position)
+        requests = dict.fromkeys(stored.entry.ceremony or "" for stored in logged)
+        names = dict.fromkeys(map(self._name_of, requests))
+        return list(self.records(names)), max(len(names), *map(len, found)) <= MAX_RELEASES
+
+    def search(self, text: str) -> Iterator[ReleaseRecord]:
+        """Yield the release that the text names exactly, or else the recent releases that match all words."""
+        words = text.replace("@", " ").split()[:4]
+        if len(words) == 2 and self.history.find(index_keys.requests(words[0], words[1]), newest=1):
+            yield from self.records([(words[0], words[1])])
+            return
+        product = next((word for word in words if word in self._products()), None)
+        newest = newest_releases(self.history, MAX_RELEASES, product=product) if words else []
+        for record in self.records((product, version) for _, product, version in newest):
+            people = (event.signer or "" for event in record.timeline)
+            files = (f"{file.name} {file.digest}" for request in record.requests for file in request.files)
+            searchable = " ".join((record.product, record.version, *people, *files)).lower()
+            if all(word.lower() in searchable for word in words):
+                yield record
+
+    def _products(self) -> list[str]:
+        return sorted({product for rule in self.state.policy.rules for product in rule.products})
+
+    def _name_of(self, request: str) -> _Name:
+        first = self.history.find(index_keys.statement(request), newest=1)[0]
+        requested = read_payload(read_body(first.entry, Envelope).payload, Request)
+        return requested.product, requested.version
+
+    def _within(self, label: str, month: Month) -> list[StoredEntry]:
+        """Return a month's newest entries under an index key, with one extra entry if the limit is exceeded.
+
+        Timestamps in the log never decrease, so a binary search can find the end of the month.
+        """
+
+        def is_later(position: int) -> bool:
+            last = self.history.find(label, newest=1, before=position + 1)
+            return bool(last) and last[0].entry.at >= month.next.start
+
+        end = bisect_left(range(self.state.size), True, key=is_later)
+        found = self.history.find(label, newest=MAX_RELEASES + 1, before=end)
+        return [stored for stored in found if month.has(stored.entry.at)]

@@ -1,0 +1,310 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Follows the log and sends the notifications that are due through one channel.
+
+The dispatcher works on topics, each of which is either the policy or one release. The dispatcher derives a
+topic's current notifications and sends the notifications that it has not sent before. The dispatcher's
+position in the log and its record of sent notifications are stored in the database, so a restarted or standby
+coordinator can continue from there.
+"""
+
+import json
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from hashlib import sha256
+from typing import Final
+
+from coordinator.notifications.policy_events import draw_policy_events, draw_stale_proposals
+from coordinator.notifications.release_events import APPROVED, ReleaseEvents
+from coordinator.publishing.release_scans import (
+    MAX_BACKLOG_ITEMS,
+    MAX_PAGE_RELEASES,
+    Scan,
+    read_page,
+    scans_since,
+)
+from coordinator.services.log_subscribers import WAIT_SECONDS, SubscriberHost
+from coordinator.services.passkey_links import passkey_link
+from quorumseal.addon_api.host_interfaces import reporting
+from quorumseal.channels.notification import (
+    DeliveryError,
+    Message,
+    Notification,
+    members,
+    without_agent,
+)
+from quorumseal.channels.settings import ADD_ON, NotificationSettings
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Document, read_file, write_file
+from quorumseal.kernel.policy import Action
+from quorumseal.policy.proposal_review import sponsors_of
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+from quorumseal.record.release_record import digests_to_read, make_record
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies
+from quorumseal.replay.log_state import LogState, get_ceremony_state
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.policy_settings import is_demo
+from quorumseal.terminal.formatting import names_text
+
+MAX_NOTIFICATION_AGE: Final = timedelta(days=7)
+RECHECK_INTERVAL: Final = timedelta(seconds=30)
+MAX_RETRY_DELAY: Final = timedelta(minutes=2)
+"""The maximum delay between retries.
+
+The delay is short because a veto window can be only a few minutes long.
+"""
+_UPLOAD_POLL_INTERVAL: Final = timedelta(seconds=2)
+_POLICY: Final = "the policy"
+_INITIAL_COMMITS: Final = 100
+"""The number of recent commit entries in which a new channel looks for active holds and break-glass."""
+_MARK_BYTES: Final = 8
+
+
+class ChannelCursor(Document):
+    """A channel's saved progress: when it was enabled, its position in the log, and the releases to watch."""
+
+    TYPE = "https://quorumseal.dev/route/v1"
+
+    since: datetime
+    position: int
+    watched: tuple[str, ...]
+    """The releases that may need more notifications, with the urgent releases first."""
+    scans: tuple[Scan, ...] | None = None
+    """The releases that are not yet in ``watched``."""
+
+
+class ChannelDispatcher:
+    """Sends notifications through one channel. Each dispatcher has a thread, so outages are isolated."""
+
+    def __init__(self, host: SubscriberHost, settings: NotificationSettings, name: str) -> None:
+        self._host, self._settings, self._name = host, settings, name
+        self._channel = settings.channels[name]
+        self._next_check: dict[str, datetime] = {}
+        self._retry_delays: dict[str, timedelta] = {}
+
+    def follow(self, stop: threading.Event) -> None:
+        """Send notifications until ``stop`` is set. Errors are reported to the host, and then retried."""
+        is_behind = False
+        while not stop.is_set():
+            with reporting(self._host, ADD_ON, self._name):
+                is_behind = self.work(wait_seconds=0 if is_behind else WAIT_SECONDS)
+                continue
+            stop.wait(WAIT_SECONDS)
+
+    def work(self, *, wait_seconds: float = 0) -> bool:
+        """Read new log entries and send the notifications that are due. Return whether any work remains."""
+        stored_value = self._load("route")
+        cursor = None if stored_value is None else read_file(stored_value, ChannelCursor)
+        entries = self._host.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
+        if entries or (cursor and cursor.scans and self._host.is_serving):
+            cursor = self._create_cursor() if cursor is None else self._advance_cursor(cursor, entries)
+        if cursor is None or not self._host.is_serving:
+            return False
+        # Each pass has a time limit, so that a backlog cannot delay a new urgent notification. Topics that
+        # failed earlier go last, so that they cannot starve the other topics.
+        ends_at, settled = time.monotonic() + WAIT_SECONDS, set()
+        due = sorted(filter(self._is_due, (_POLICY, *cursor.watched)), key=self._retry_delays.__contains__)
+        while due and time.monotonic() < ends_at:
+            if self._process(topic := due.pop(0), cursor.since):
+                settled.add(topic)
+        cursor = replace(cursor, watched=tuple(name for name in cursor.watched if name not in settled))
+        if (written := write_file(cursor)) != stored_value:
+            self._save("route", written)
+        return bool(due)
+
+    def _create_cursor(self) -> ChannelCursor:
+        with self._host.log() as (state, history):
+            committed = find_ceremonies(history, index_keys.COMMITS, newest=_INITIAL_COMMITS)
+            ceremonies = (*state.open_ceremonies.values(), *committed)
+        cursor = ChannelCursor(
+            since=truncate_to_milliseconds(self._host.now()), position=state.size, watched=()
+        )
+        cursor = self._watching(cursor, ceremonies)
+        self._save("route", write_file(cursor))
+        return cursor
+
+    def _advance_cursor(self, cursor: ChannelCursor, entries: Sequence[StoredEntry]) -> ChannelCursor:
+        named = dict.fromkeys(stored.entry.ceremony for stored in entries if stored.entry.ceremony)
+        is_busy = (
+            len(cursor.watched) >= MAX_BACKLOG_ITEMS
+            or sum(map(self._is_due, cursor.watched)) >= MAX_PAGE_RELEASES
+        )
+        with self._host.log() as (state, history):
+            logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
+            ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
+            new = [*scans_since(cursor.position, state, history)] if entries else []
+            affected, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
+        if entries:
+            self._next_check.pop(_POLICY, None)
+        cursor = replace(cursor, position=cursor.position + len(entries), scans=scans or None)
+        return self._watching(cursor, ceremonies, affected)
+
+    def _watching(
+        self, cursor: ChannelCursor, ceremonies: Sequence[CeremonyState], affected: Sequence[str] = ()
+    ) -> ChannelCursor:
+        urgent = [
+            ceremony.release for ceremony in ceremonies if ceremony.request.action is not Action.RELEASE
+        ]
+        releases = [*(ceremony.release for ceremony in ceremonies), *affected]
+        for release in releases:
+            self._next_check.pop(release, None)
+            self._retry_delays.pop(release, None)
+        # The other versions that a revocation affects are as urgent as the revocation.
+        watched = dict.fromkeys([*urgent, *(affected if urgent else ()), *cursor.watched, *releases])
+        return replace(cursor, watched=tuple(watched))
+
+    def _is_due(self, topic: str) -> bool:
+        return topic not in self._next_check or self._next_check[topic] <= self._host.now()
+
+    def _process(self, topic: str, since: datetime) -> bool:
+        """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
+        with reporting(self._host, ADD_ON, f"{topic} by {self._name}"):
+            is_policy = topic == _POLICY
+            again = (
+                self._notify_about_policy(since) if is_policy else self._notify_about_release(topic, since)
+            )
+            self._retry_delays.pop(topic, None)
+            if again is None:
+                self._next_check.pop(topic, None)
+            else:
+                self._next_check[topic] = again
+            return again is None
+        delay = min(2 * self._retry_delays.get(topic, timedelta(seconds=1)), MAX_RETRY_DELAY)
+        self._retry_delays[topic], self._next_check[topic] = delay, self._host.now() + delay
+        return False
+
+    def _notify_about_policy(self, since: datetime) -> datetime:
+        now, proposals = self._host.now(), self._host.proposals()
+        with self._host.log() as (state, history):
+            notifications = list(draw_policy_events(state, history, proposals, at=now))
+        for previous in state.policy.history[-1:]:
+            notifications += draw_stale_proposals(state, self._load_signers(previous), at=now)
+        self._save_signers(state, proposals)
+        with reporting(self._host, ADD_ON, "members"):
+            self._check_members_reachable(state)
+        self._send(None, notifications, state, since, now)
+        return now + RECHECK_INTERVAL
+
+    def _save_signers(self, state: LogState, proposals: Sequence[Proposal]) -> None:
+        """Record who signed the open proposals, because the coordinator deletes them when they go stale."""
+        current = (proposal for proposal in proposals if proposal.policy.history == state.policy.lineage)
+        signers = {proposal.policy.digest: sponsors_of(proposal, state) for proposal in current}
+        key, record = f"signers under {state.policy.digest}", json.dumps(signers).encode()
+        if signers and record != self._load(key):
+            self._save(key, record)
+
+    def _load_signers(self, policy: str) -> dict[str, list[str]]:
+        signers: dict[str, list[str]] = json.loads(self._load(f"signers under {policy}") or b"{}")
+        return signers
+
+    def _check_members_reachable(self, state: LogState) -> None:
+        channels = self._settings.channels.values()
+        if unreachable := sorted(
+            name for name in members(state) if not any(channel.reaches(name) for channel in channels)
+        ):
+            reason = f"{names_text(unreachable)} would not be notified of a break-glass release"
+            next_step = (
+                "In coordinator.toml, add to.NAME for each of them to a channel under [notifications], and "
+                "restart the coordinator."
+            )
+            raise UserFacingError("notification.unreached", reason, next_step)
+
+    def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
+        """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
+        now, (product, _, version) = self._host.now(), release.partition("@")
+        with self._host.log() as (state, history):
+            ceremonies = ceremonies_of(history, product, version)
+            record = make_record(
+                ceremonies, state, history, self._host.attachments(digests_to_read(ceremonies)), at=now
+            )
+            events = ReleaseEvents(record, ceremonies, state, history)
+            notifications = list(events.draw())
+        # Approvers are invited once they can download the files. Urgent requests never wait.
+        regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)
+        uploading = {ceremony.request.digest for ceremony in regular if self._host.is_uploading(ceremony)}
+        for index, notification in enumerate(notifications):
+            if notification.kind == "decide" and notification.about in uploading:
+                notifications[index] = replace(notification, at=now + _UPLOAD_POLL_INTERVAL)
+        self._send(release, notifications, state, since, now)
+        coming = [notification.at for notification in notifications if notification.at > now]
+        return (
+            min([now + RECHECK_INTERVAL, *coming]) if events.changes_by_itself else min(coming, default=None)
+        )
+
+    def _send(
+        self,
+        release: str | None,
+        notifications: Sequence[Notification],
+        state: LogState,
+        since: datetime,
+        now: datetime,
+    ) -> None:
+        """Send the unsent notifications. If only some recipients fail, try the others before raising."""
+        key = f"told {release or state.policy.digest}"
+        stored_value = self._load(key) or b""
+        offsets = range(0, len(stored_value), _MARK_BYTES)
+        sent = {stored_value[start : start + _MARK_BYTES] for start in offsets}
+        oldest = max(since, now - MAX_NOTIFICATION_AGE)
+        fresh = (notification for notification in notifications if oldest <= notification.at <= now)
+        failure = None
+        for message in (message for due in fresh for message in self._address(due, release, state, sent)):
+            if not self._host.is_serving:
+                raise DeliveryError("this coordinator is now a standby")
+            try:
+                self._check_published(message.notification)
+                self._channel.deliver(message, at=self._host.now())
+            except DeliveryError as error:
+                if error.is_down:
+                    raise
+                failure = error
+            else:
+                sent |= {mark for name in message.to for mark in _marks(message.notification, name)}
+                self._save(key, b"".join(sorted(sent)))
+        if failure is not None:
+            raise failure
+
+    def _check_published(self, notification: Notification) -> None:
+        """Delay an "approved" notification until the bundle is actually in all its locations (D2)."""
+        if notification.kind == APPROVED and not self._host.has_published(notification.about):
+            raise DeliveryError("the notification is delayed until the bundle is in all its locations")
+
+    def _address(
+        self, notification: Notification, release: str | None, state: LogState, sent: set[bytes]
+    ) -> Iterator[Message]:
+        organisation, phones = state.root.organisation, without_agent(state)
+        reached = sorted(filter(self._channel.reaches, notification.to))
+        unsent = [name for name in reached if _marks(notification, name)[1] not in sent]
+        for names in self._channel.group(unsent):
+            is_reminder = all(_marks(notification, name)[0] in sent for name in names)
+            prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
+            marks = b"".join(_marks(notification, name)[1] for name in names)
+            page = notification.phone_pages.get(names[0]) if self._channel.is_personal else None
+            to_decide = page and passkey_link(self._host, page, notification.about, names[0])
+            yield Message(
+                id=sha256(organisation.encode() + marks).hexdigest(),
+                organisation=organisation,
+                release=release,
+                notification=notification,
+                to=names,
+                subject=prefix + notification.subject,
+                command="" if phones.issuperset(names) else notification.command,
+                link=to_decide or self._settings.find_page(release),
+            )
+
+    def _load(self, name: str) -> bytes | None:
+        return self._host.get_value(ADD_ON, f"{self._name} {name}")
+
+    def _save(self, name: str, data: bytes) -> None:
+        self._host.put_value(ADD_ON, f"{self._name} {name}", data)
+
+
+def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:
+    """Return two short hashes that record a delivery to a person: for any round, and for this round."""
+    matter = f"{name} {notification.kind} {notification.about}"
+    texts = (matter, f"{matter} {notification.round}")
+    ever, now = (sha256(text.encode()).digest()[:_MARK_BYTES] for text in texts)
+    return ever, now

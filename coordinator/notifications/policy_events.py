@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Derives the notifications about policies: proposals, changes, blocked keys, and upcoming expiry."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.channels.notification import (
+    Notification,
+    everybody,
+    find_calendar,
+    in_working_time,
+    members,
+)
+from quorumseal.messages.formatting import unconfirmed_texts
+from quorumseal.messages.status_size import find_size_warning
+from quorumseal.replay import index_keys
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.policy_lookup import LoggedPolicy
+from quorumseal.rules.approval_renewal import find_backlog
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.statements.policy_settings import unblocks_of
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.times import day_text, time_text
+
+WARNING_DAYS: Final = (60, 30, 7, 1)
+"""How many days before the policy expires the administrators are reminded."""
+_MAX_LISTED_RELEASES: Final = 10
+_BLOCKED_KEY_TEXT: Final = (
+    "Approvals that this key signed no longer count toward open requests."
+    " The policy administrators must revoke or unblock the key."
+)
+_BACKLOG_MESSAGES: Final = {
+    "resume": (
+        "Resume {} after a policy change",
+        "One command resumes all of your requests.",
+        "quorumseal request --reapprove",
+        timedelta(0),
+    ),
+    "rerun-job": (
+        "Rerun the CI jobs of {} after a policy change",
+        "The coordinator could not resume these requests, so their CI jobs must run again.",
+        "",
+        timedelta(minutes=1),
+    ),
+    "renew": (
+        "Renew your approval of {} after a policy change",
+        "The requests are open again. One command renews your approvals without a second review.",
+        "quorumseal approve --reapprove",
+        timedelta(minutes=1),
+    ),
+}
+"""Subject, advice, command, and delay. The delay lets a whole batch of requests be resumed first."""
+
+
+def draw_policy_events(
+    state: LogState, history: LogHistory, proposals: Sequence[Proposal], *, at: datetime
+) -> Iterator[Notification]:
+    """Yield the notifications about the policy that currently apply, including those already sent."""
+    yield from _draw_blocks(state, history)
+    yield from _draw_adoption(state, history)
+    yield from _draw_backlog(state, history, at)
+    for pending in state.unconfirmed:
+        finding, next_step = unconfirmed_texts(pending)
+        yield Notification(
+            kind="publisher-unconfirmed",
+            about=f"{pending.publisher} {pending.since}",
+            at=pending.due,
+            to=everybody(state),
+            subject=finding,
+            paragraphs=(next_step,),
+            command="quorumseal doctor",
+        )
+    for proposal in proposals:
+        if proposal.policy.history == state.policy.lineage:
+            yield _invite_administrators(proposal, state, at)
+    yield from _draw_expiry(state, at)
+    if warning := find_size_warning(state):
+        yield Notification(
+            kind="status-size",
+            about=f"{state.policy.digest} {warning.code}",
+            round=f"{at:%Y-%m}",
+            at=at,
+            to=state.root.persons,
+            subject=f"The status file of {state.root.organisation} needs more room",
+            paragraphs=(f"{warning.reason}. To make room, retire old releases.",),
+            command=warning.command,
+        )
+
+
+def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
+    for logged in history.find(index_keys.BLOCKS, newest=1) if state.blocked else ():
+        for name in sorted(members(state) | {signer.name for signer in state.policy.signers}):
+            if blocked := keys_of(name, state.policy, state.root) & state.blocked:
+                yield Notification(
+                    kind="key-blocked",
+                    about=" ".join(sorted(blocked)),
+                    at=logged.entry.at,
+                    to=everybody(state),
+                    subject=f"A key that belongs to {name} was blocked",
+                    paragraphs=(_BLOCKED_KEY_TEXT,),
+                    command="quorumseal policy show",
+                )
+
+
+def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notification]:
+    *earlier, newest = history.find(index_keys.POLICIES, newest=2)
+    for before in earlier:
+        old = LoggedPolicy.of(before).policy
+        text = f"The administrators signed a new policy, which expires on {day_text(state.policy.expires)}."
+        if old.log.origin != state.policy.log.origin:
+            text += "\nThe policy starts a new log. Releases that it retires are no longer valid."
+        elif old.revoked_keys != state.policy.revoked_keys:
+            text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
+        if unblocks_of(state.policy):
+            text += "\nThe policy unblocks keys, so whoever has those keys can sign again."
+        yield Notification(
+            kind="policy",
+            about=state.policy.digest,
+            at=newest.entry.at,
+            to=everybody(state),
+            subject=f"{state.root.organisation} has a new policy",
+            paragraphs=(text,),
+            command="quorumseal policy show",
+        )
+
+
+def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterator[Notification]:
+    """Each person gets one message about all of their interrupted requests, instead of one per request."""
+    backlog = find_backlog(state, history, at=at)
+    backlog_by_kind = {"resume": backlog.to_resume, "rerun-job": backlog.to_rerun, "renew": backlog.to_renew}
+    for kind, ceremonies_by_person in backlog_by_kind.items():
+        subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
+        for name, ceremonies in ceremonies_by_person.items():
+            newest = max(ceremonies, key=lambda ceremony: ceremony.chain[0].position)
+            releases = names_text([ceremony.release for ceremony in ceremonies], limit=_MAX_LISTED_RELEASES)
+            due = time_text(min(ceremony.deadline for ceremony in ceremonies))
+            yield Notification(
+                kind=kind,
+                about=f"{state.policy.digest} {newest.request.digest}",
+                at=max(ceremony.ended_at or ceremony.chain[0].entry.at for ceremony in ceremonies) + delay,
+                to=frozenset({name}),
+                subject=subject.format(count_text(len(ceremonies), "request")),
+                paragraphs=(
+                    f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
+                ),
+                command=command,
+            )
+
+
+def draw_stale_proposals(
+    state: LogState, signers_of: Mapping[str, Sequence[str]], *, at: datetime
+) -> Iterator[Notification]:
+    """Tell the signers of the proposals that were open under the previous policy and were not adopted."""
+    for digest, signers in signers_of.items():
+        if digest != state.policy.digest:
+            advice = "Another policy was adopted first. If you still want your change, propose it again."
+            yield Notification(
+                kind="proposal-stale",
+                about=digest,
+                at=at,
+                to=frozenset(signers),
+                subject="A proposal that you signed was not adopted",
+                paragraphs=(advice,),
+                command="quorumseal policy show",
+            )
+
+
+def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) -> Notification:
+    awaited = awaited_signers(proposal, state)
+    return Notification(
+        kind="proposal",
+        about=proposal.policy.digest,
+        at=at,
+        to=frozenset(awaited),
+        subject=f"Review a proposed policy for {state.root.organisation}",
+        paragraphs=(f"A proposed policy is waiting for {names_text(awaited, 'or')} to review and sign it.",),
+        command="quorumseal policy sign",
+    )
+
+
+def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
+    end, calendar = state.policy.expires, find_calendar(state)
+    marks = (end - timedelta(days=days) for days in WARNING_DAYS)
+    passed = [instant for instant in marks if instant <= at and in_working_time(instant, calendar) <= at]
+    if passed or end <= at:
+        has_ended = end <= at
+        verb = "expired" if has_ended else "expires"
+        yield Notification(
+            kind=f"policy-{verb}",
+            about=state.policy.digest,
+            round="" if has_ended else str(passed[-1]),
+            at=at,
+            to=state.root.persons,
+            subject=f"The policy of {state.root.organisation} {verb} on {day_text(end)}",
+            paragraphs=(f"Nothing can be released after {time_text(end)} until the policy is renewed.",),
+            command="quorumseal policy edit --renew",
+        )

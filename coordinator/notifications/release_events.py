@@ -1,0 +1,251 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Derives the notifications about a release's status.
+
+All of these notifications come from a single status of the release, so a release is never announced as both
+approved and revoked.
+"""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from coordinator.notifications.request_events import RequestEvents, count_warnings, describe_approvals
+from quorumseal.channels.notification import (
+    AUDIT,
+    Notification,
+    everybody,
+    find_calendar,
+    half_time,
+    in_working_time,
+    newest_of,
+    reminder_times,
+)
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.rules.delivery import DeliveryReason, DeliveryState
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.notes import GoAhead, Unreadable
+from quorumseal.terminal.delivery_text import delivery_line
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.summary_line import Viewer, ratification_text, stale_signatures_text, verdict_line
+from quorumseal.terminal.times import time_text
+
+APPROVED: Final = "approved"
+MIN_APPROVED_TIME: Final = timedelta(seconds=10)
+"""Delays an "approved" notification, because an agent may cosign the log just before it revokes a release."""
+MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
+_UNSETTLED: Final = (
+    DeliveryState.PENDING,
+    DeliveryState.DELIVERING,
+    DeliveryState.FAILED,
+    DeliveryState.PAUSED,
+    DeliveryState.WITHDRAWING,
+)
+"""The states from which a delivery can come to need a person without a new entry about its release."""
+
+
+class ReleaseEvents:
+    """Derives the notifications for one release from its record and the states of its requests."""
+
+    def __init__(
+        self, record: ReleaseRecord, ceremonies: Sequence[CeremonyState], state: LogState, history: LogHistory
+    ) -> None:
+        self._record, self._state, self._history = record, state, history
+        self._ceremonies = {ceremony.request.digest: ceremony for ceremony in ceremonies}
+        self._main = record.request(record.main_request)
+        self._ceremony = self._ceremonies[record.main_request]
+        self._name = f"{record.product} {record.version}"
+
+    @property
+    def changes_by_itself(self) -> bool:
+        """Whether more notifications can become due as time passes, even without new log entries."""
+        verdict = self._record.verdict
+        return (
+            any(request.is_open for request in self._record.requests)
+            or verdict.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.HELD)
+            or (verdict.state is ReleaseState.APPROVED and verdict.break_glass)
+            or bool(self._record.deliveries_in(*_UNSETTLED))
+        )
+
+    def draw(self) -> Iterator[Notification]:
+        """Yield the notifications for this release.
+
+        The result can include notifications that were already sent or are not yet due.
+        """
+        record, verdict = self._record, self._record.verdict
+        if verdict.validity is Validity.UNLISTED:
+            pass  # A new log can retire thousands of releases, and everyone is told about the new log.
+        elif record.is_stopped:
+            yield self._stopped_notice()
+        elif verdict.state is ReleaseState.NEEDS_WITNESS:
+            yield self._witness_notice()
+        elif verdict.state is ReleaseState.LAPSED:
+            end = min(verdict.until or record.as_of, record.as_of)
+            yield self._status_notice(
+                "lapsed", f"Do not use {self._name}: its break-glass approval expired", at=end
+            )
+        elif verdict.validity is Validity.UNWITNESSED:
+            subject = f"Not witnessed in time: {self._name}"
+            yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
+        elif verdict.state is ReleaseState.APPROVED:
+            yield from self._draw_approved()
+        for request in record.requests:
+            yield from RequestEvents(record, request, self._ceremonies[request.digest], self._state).draw()
+        yield from self._draw_reports_due()
+        yield from self._draw_deliveries()
+
+    def _status_notice(
+        self, kind: str, subject: str, *more: str, at: datetime, line: str = ""
+    ) -> Notification:
+        """Build a status notification for the requester or, unless it is a regular release, for everyone."""
+        line = line or verdict_line(self._record, Viewer())[1]
+        is_for_all = self._main.ratifies or self._main.action is not Action.RELEASE
+        return Notification(
+            kind=kind,
+            about=self._main.digest,
+            at=at,
+            to=everybody(self._state) if is_for_all else frozenset({self._main.requester}),
+            subject=subject,
+            paragraphs=("\n".join([f"{line.removesuffix('.')}.", *more]),),
+            command=f"quorumseal show {self._ceremony.release}",
+        )
+
+    def _stopped_notice(self) -> Notification:
+        verdict, since = self._record.verdict, self._find_stop_time()
+        stale = stale_signatures_text(self._record, self._state.policy)
+        advice = ["To inform your users, publish the updated status.json.", *filter(None, [stale])]
+        notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
+        notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
+        # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
+        if verdict.validity is Validity.REVOKED_KEY:
+            return replace(notice, to=notice.to | {AUDIT}, command="quorumseal request --reapprove")
+        notice = replace(notice, to=everybody(self._state))
+        if verdict.state is ReleaseState.HELD and verdict.until is not None:
+            times = reminder_times(since, verdict.until, find_calendar(self._state))
+            outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
+            at = newest_of(since, times, at=self._record.as_of)
+            about, paragraphs = f"{notice.about} {verdict.until}", (*notice.paragraphs, outlook)
+            return replace(notice, about=about, round=str(at), at=at, paragraphs=paragraphs)
+        return notice
+
+    def _find_stop_time(self) -> datetime:
+        """Return when the release became invalid, which a policy or a related revocation can cause."""
+        times = [self._ceremony.chain[-1].entry.at]
+        if self._record.verdict.validity is Validity.REVOKED_KEY:
+            times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
+        elif self._main.action.releases:
+            validity = validity_of(self._ceremony, self._state, self._history, at=self._record.as_of)
+            commits = {outcome.commit for outcome in validity.revocations}
+            logged = self._history.find(index_keys.revocations(self._record.product))
+            times += [stored.entry.at for stored in logged if stored.entry.digest in commits]
+        return max(times)
+
+    def _witness_notice(self) -> Notification:
+        witnesses = self._who(PendingAction.WITNESS)
+        waits = "Break-glass release is waiting" if self._record.verdict.break_glass else "Waiting"
+        notice = self._status_notice(
+            "witness",
+            f"{waits} for a witness: {self._name}",
+            f"{names_text(witnesses, 'or')} must run their agent so that it can cosign the log.",
+            at=self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS,
+        )
+        return replace(notice, to=notice.to | {*witnesses}, command="quorumseal agent run --once")
+
+    def _draw_approved(self) -> Iterator[Notification]:
+        record, main = self._record, self._main
+        is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
+        since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
+        committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
+        holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)
+        freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
+        if until := record.verdict.ratify_by:
+            # If the release expires before the next working day, the reminders cannot wait for that day.
+            times = reminder_times(since, until, find_calendar(self._state))
+            times = times or reminder_times(since, until, None)
+            at = newest_of(since, times, at=record.as_of)
+            notice = self._status_notice(
+                "provisional",
+                f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
+                *describe_approvals(main),
+                *filter(None, [ratification_text(record)]),
+                at=at,
+                line=f"{self._name} is a break-glass release, which expires without the regular approvals",
+            )
+            ratifiers = self._who(PendingAction.RATIFY)
+            command = f"quorumseal request {self._ceremony.release}" if ratifiers else notice.command
+            yield replace(notice, round=str(at), command=command)
+        elif since < freed <= record.as_of:
+            subject = f"The hold on {self._name} has ended"
+            notice = self._status_notice("hold-ended", subject, at=freed, line=f"{self._name} is valid again")
+            yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
+        elif not is_in_doubt:
+            subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
+            details = (*describe_approvals(main), *map(delivery_line, record.deliveries))
+            notice = self._status_notice(APPROVED, subject, *details, at=since + MIN_APPROVED_TIME)
+            yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
+
+    def _draw_deliveries(self) -> Iterator[Notification]:
+        """Yield the results of deliveries. Nobody has to act on a failure that will be retried."""
+        record, name, release = self._record, self._name, self._ceremony.release
+        go_aheads = self._ceremony.declarations(GoAhead)
+        asked = frozenset({self._main.requester, *(go_ahead.signer for go_ahead in go_aheads)})
+        able, publish = frozenset(self._who(PendingAction.PUBLISH)), f"quorumseal publish {release}"
+        waiting = []
+        for delivery in record.deliveries:
+            target, to, command = delivery.target, asked, f"quorumseal show {release}"
+            # The publisher's date identifies a result even after a ratification becomes the main request.
+            about, at = f"{target} {delivery.at}", delivery.at + MIN_APPROVED_TIME
+            advice = f"The command's output is in ~/.quorumseal/publish/{target}/output.log on the publisher."
+            if delivery.state is DeliveryState.DELIVERED and not record.is_stopped:
+                kind, subject, advice = "delivered", f"Reported as delivered to {target}: {name}", ""
+            elif delivery.state is DeliveryState.REFUSED:
+                kind, subject = "delivery-refused", f"Delivery to {target} refused: {name}"
+            elif delivery.reason is DeliveryReason.ATTEMPTS:
+                kind, subject = "delivery-failed", f"Delivery to {target} failed: {name}"
+                to, command, at = asked | able, publish, record.as_of
+            elif delivery.state is DeliveryState.NOT_WITHDRAWN:
+                kind, subject = "not-withdrawn", f"Revoked, but not withdrawn from {target}: {name}"
+                to, at, advice = everybody(self._state), record.as_of, ""
+                about = f"{record.main_request} {target}"
+            else:
+                waiting += [delivery_line(delivery)] * (delivery.state is DeliveryState.NEEDS_PUBLISH)
+                continue
+            notice = self._status_notice(kind, subject, at=at, line=delivery_line(delivery))
+            paragraphs = (*notice.paragraphs, *filter(None, [advice]))
+            yield replace(notice, about=about, to=to, command=command, paragraphs=paragraphs)
+        if waiting:  # One go-ahead covers all targets, so one notification does too.
+            subject, line = f"Ready to publish: {name}", "\n".join(waiting)
+            notice = self._status_notice("publish", subject, at=record.as_of, line=line)
+            yield replace(notice, round=str(len(go_aheads)), to=able, command=publish)
+
+    def _draw_reports_due(self) -> Iterator[Notification]:
+        settings = self._state.settings
+        if isinstance(settings, Unreadable):  # This version does not know when reports are due.
+            return
+        calendar = settings.calendar
+        for step in (step for step in self._record.next_steps if step.action is PendingAction.REPORT):
+            ceremony = self._ceremonies[step.request or ""]
+            start = ceremony.chain[-1].entry.at
+            end = start + settings.report_within
+            due = Notification(
+                kind="report-due",
+                about=ceremony.request.digest,
+                at=min(half_time(start, end, calendar), end),
+                to=frozenset(step.signers),
+                subject=f"Incident report due for the break-glass release of {self._name}",
+                paragraphs=(f"{names_text(step.signers, 'or')} must submit the report by {time_text(end)}.",),
+                command=f"quorumseal report {ceremony.release} --reason TEXT",
+            )
+            if self._record.as_of < end:
+                yield due
+            subject = f"Incident report overdue for the break-glass release of {self._name}"
+            due_at = in_working_time(end, calendar)
+            yield replace(due, kind="report-late", at=due_at, to=due.to | {AUDIT}, subject=subject)
+
+    def _who(self, task: PendingAction) -> list[str]:
+        return [name for step in self._record.next_steps if step.action is task for name in step.signers]

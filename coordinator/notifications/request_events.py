@@ -1,0 +1,253 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Derives the notifications about one request: review invitations, break-glass alerts, and failures.
+
+Notifications describe who has approved a request, and which kinds of warnings the approvers saw. A signer
+controls a finding's description, its quotes, and even its code. Text from a signer could disclose an unfixed
+vulnerability or contain a phishing message, so notifications use only the fixed descriptions in this module.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.channels.notification import (
+    Notification,
+    everybody,
+    find_calendar,
+    half_time,
+    newest_of,
+    reminder_times,
+)
+from quorumseal.kernel.policy import Action
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState
+from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page
+from quorumseal.statements.notes import Reminder
+from quorumseal.statements.policy_settings import EVERYONE
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.summary_line import Viewer, missing_text, request_line
+from quorumseal.terminal.times import time_text
+
+_REQUESTER_INVITATION_DELAY: Final = timedelta(minutes=1)
+"""Delays the requester's own invitation, because ``request`` usually submits their approval moments later."""
+_INVITATION_SUBJECTS: Final = {
+    "release": "Please review {}",
+    "ratification": "Please ratify the break-glass release of {}",
+    "revocation": "Urgent: review the revocation of {}",
+    "hold": "Urgent: review a hold on {}",
+    "break-glass": "Break-glass: review {} now",
+}
+
+
+class RequestEvents:
+    """Derives the notifications for one of the requests in a release record."""
+
+    def __init__(
+        self, record: ReleaseRecord, request: RequestRecord, ceremony: CeremonyState, state: LogState
+    ) -> None:
+        self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
+        self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
+        # A break-glass release also expires on a weekend, so its ratification cannot wait for working hours.
+        is_routine = request.action is Action.RELEASE and record.verdict.ratify_by is None
+        self._calendar = find_calendar(state) if is_routine else None
+
+    def draw(self) -> Iterator[Notification]:
+        """Yield the notifications for this request.
+
+        The result can include notifications that were already sent or are not yet due.
+        """
+        request = self._request
+        if request.veto_deadline is not None:
+            if request.action is Action.BREAK_GLASS:
+                yield from self._draw_veto_window(request.veto_deadline)
+        elif request.is_open:
+            invited = sorted(approvers_to_notify(self._ceremony, self._state))
+            yield from filter(self._is_worth_sending, map(self._invite, invited))
+            if request.action is Action.BREAK_GLASS:
+                yield self._break_glass_alert(
+                    everybody(self._state) - {*invited}, "break-glass", "was requested"
+                )
+            elif request.pending_approvers:
+                yield self._unanswered_notice()
+        elif self._ceremony.ended_at is not None and not (self._ceremony.is_committed or self._continues()):
+            yield self._ended_notice(self._ceremony.ended_at)
+
+    def _continues(self) -> bool:
+        """Return whether an interrupted request was or can be resumed, which ``policy_events`` reports."""
+        request, record = self._request, self._record
+        later = record.requests[record.requests.index(request) + 1 :]
+        return request.is_interrupted and (
+            any(step.request == request.digest for step in record.next_steps)
+            or any((other.requester, other.action) == (request.requester, request.action) for other in later)
+        )
+
+    def _is_worth_sending(self, invitation: Notification) -> bool:
+        """Return False for the first invitation to renew a release approval, which a summary replaces."""
+        is_first = invitation.round.startswith(str(self._asked_at))
+        steps = (step for step in self._record.next_steps if step.request == self._request.digest)
+        renewers = (set(step.signers) for step in steps if step.action is PendingAction.RENEW)
+        can_renew = any(invitation.to <= signers for signers in renewers)
+        return not (is_first and can_renew and self._request.action is Action.RELEASE)
+
+    def _invite(self, name: str) -> Notification:
+        request, now = self._request, self._record.as_of
+        declared = self._ceremony.declared
+        manual_reminders = (logged.at for logged in declared if isinstance(logged.declaration, Reminder))
+        times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *manual_reminders)
+        roles = [
+            role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
+        ]
+        role = f" for the {names_text(roles, 'or')} role" if roles else ""
+        due = time_text(request.deadline)
+        intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
+        if request.action is Action.RELEASE and (until := self._record.verdict.ratify_by):
+            intro += f" The emergency approval is valid only until {time_text(until)}."
+        return Notification(
+            kind="decide",
+            about=request.digest,
+            round=f"{newest_of(self._asked_at, times, at=now)} {request.deadline}",
+            at=max(now, self._asked_at + _REQUESTER_INVITATION_DELAY) if name == request.requester else now,
+            to=frozenset({name}),
+            subject=_INVITATION_SUBJECTS[request.kind].format(self._name) + count_warnings(request),
+            paragraphs=(
+                "\n".join([intro, *describe_approvals(request)]),
+                f"The request {missing_text(request, Viewer())}.",
+            ),
+            command=self._command("review"),
+            phone_pages=self._phone_pages([name]),
+        )
+
+    def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
+        steps = (step for step in self._record.next_steps if step.request == self._request.digest)
+        able = frozenset(name for step in steps if step.action is PendingAction.VETO for name in step.signers)
+        until = time_text(end).rpartition(", ")[2]
+        outcome = "If no one vetoes it, its bundle will be ready after that time, once a witness cosigns."
+        advice = "If you agree, do nothing. Otherwise, review the request and reject it."
+        yield self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
+        yield self._break_glass_alert(
+            everybody(self._state) - able, "veto", f"can be vetoed until {until}", outcome
+        )
+
+    def _break_glass_alert(self, to: frozenset[str], kind: str, predicate: str, *advice: str) -> Notification:
+        request, until = self._request, self._ceremony.ceremony.until
+        intro = f"{self._requester()} requested an emergency release of {self._name} without the full quorum."
+        expiry = (f"The release would expire on {time_text(until)}, unless it is ratified.",) if until else ()
+        return Notification(
+            kind=kind,
+            about=request.digest,
+            at=self._record.as_of,
+            to=to,
+            subject=f"Break-glass: {self._name} {predicate}",
+            paragraphs=("\n".join([intro, *describe_approvals(request)]), *advice, *expiry),
+            command=self._command("review"),
+            phone_pages=self._phone_pages(to),
+        )
+
+    def _unanswered_notice(self) -> Notification:
+        request = self._request
+        waits = missing_text(request, Viewer())
+        return Notification(
+            kind="unanswered",
+            about=request.digest,
+            at=half_time(self._asked_at, request.deadline, self._calendar),
+            to=frozenset({request.requester}),
+            subject=f"Still waiting for approval: the {request.noun} of {self._name}",
+            paragraphs=(f"The request {waits}. The deadline is {time_text(request.deadline)}.",),
+            command=self._command("remind"),
+        )
+
+    def _ended_notice(self, at: datetime) -> Notification:
+        request = self._request
+        _, line = request_line(self._record, request, Viewer())
+        return Notification(
+            kind="ended",
+            about=request.digest,
+            at=at,
+            to=everybody(self._state)
+            if request.action is Action.BREAK_GLASS
+            else frozenset({request.requester}),
+            subject=line.removesuffix(".").partition(" because ")[0],
+            paragraphs=(f"{line} It was requested by {self._requester()}.",),
+            command=f"quorumseal show {self._ceremony.release}",
+        )
+
+    def _phone_pages(self, names: Iterable[str]) -> dict[str, str]:
+        return {
+            name: page for name in names if (page := find_passkey_page(name, self._ceremony, self._state))
+        }
+
+    def _requester(self) -> str:
+        request = self._request
+        return request.requester + (f" (through {request.machine_signer})" if request.machine_signer else "")
+
+    def _command(self, verb: str) -> str:
+        is_ambiguous = sum(request.is_open for request in self._record.requests) > 1
+        which = f" --request {self._request.digest[7:19]}" if is_ambiguous else ""
+        return f"quorumseal {verb} {self._ceremony.release}{which}"
+
+
+_CODES: Final = {
+    "a new script runs at installation": "install-script package-script",
+    "new code runs automatically": "autostart plug-in new-entry-point",
+    "code that runs automatically changed": "changed-script changed-run-file other-command other-settings",
+    "the code contains a new network address": "new-address package-address",
+    "settings for what npm publishes or installs changed": "publish-config package-name npm-settings",
+    "npm would publish another name, version, or tag, or use other settings": "npm-publish",
+    "an npm package contains Git metadata": "npm-git",
+    "the package's top-level directory changed": "top-directory",
+    "files were inspected without a sandbox": "no-sandbox",
+    "the release has a new dependency": "new-package",
+    "the package installs a new top-level module": "new-module",
+    "the code has new capabilities or privileges": "new-ability set-uid runs-as-root",
+    "code is hidden or hard to read": "hidden-text long-line minified",
+    "the release is much larger or has a new artifact": "grown grown-code new-artifact",
+    "a test failed": "tests-failed",
+    "there is no test report": "tests-missing",
+    "the vulnerability scan is missing or inconclusive": "vulnerabilities-missing vulnerabilities-unknown",
+    "test results are old or inconclusive, or there are fewer tests": "tests-old tests-fewer tests-unknown",
+    "a vulnerability scan or another check failed": "vulnerabilities-failed report-failed",
+    "the build provenance is not verified": "provenance-failed provenance-missing provenance-unverified",
+    "evidence is missing or unreadable": "evidence-missing evidence-unreadable",
+    "some files were not inspected": "inspector-failed not-compared image-unread",
+    "some files could not be read": "unreadable baseline-unreadable unread-files",
+    "the previous release was not available for comparison": "baseline-missing",
+    "an archive has unsafe, hidden, or duplicate file names": "writes-outside hidden-names duplicate-names",
+    "an approver's copies of the files were missing or did not match": "files-missing other-bytes",
+    "an approver's signed findings are missing": "findings-missing",
+    "another approver reported warnings": "colleague-warned",
+    "the previous release's evidence is unreadable": "baseline-evidence",
+    "the requester's reason is missing": "reason-missing",
+    "the request overlaps another request or release": "other-files other-release other-request shared-files",
+    "the release is revoked, on hold, or was never approved": "stopped never-released",
+    "the request waives a check": "waiver",
+    "the request lifts a revocation or a hold": "lift lift-unknown",
+    "this or an earlier request was rejected, or there was a hold": "rejected rejected-before held-before",
+    "the name or version may be misleading": "lower-version look-alike-version look-alike-name",
+}
+_KINDS: Final = {code: description for description, codes in _CODES.items() for code in codes.split()}
+_OTHER: Final = "another warning (open the request for details)"
+
+
+def count_warnings(request: RequestRecord) -> str:
+    """Return a suffix for a subject line, such as ``: 3 warnings``.
+
+    The suffix is empty if there are no warnings.
+    """
+    count = sum(shared.finding.is_warning for shared in request.findings)
+    return f": {count_text(count, 'warning')}" if count else ""
+
+
+def describe_approvals(request: RequestRecord) -> Iterator[str]:
+    """Yield sentences that say who has approved, followed by a list of the kinds of warnings, if any."""
+    by_count = defaultdict(list)
+    for approval in request.approvals:
+        name = approval.signer + (" (by phone)" if approval.by_passkey else "")
+        by_count[len(approval.accepted_warnings)].append(name)
+    for count, names in sorted(by_count.items()):
+        accepted = f" and accepted {count_text(count, 'warning')}" if count else ""
+        yield f"{names_text(names)} approved{accepted}."
+    codes = (shared.finding.code for shared in request.findings if shared.finding.is_warning)
+    if kinds := dict.fromkeys(_KINDS.get(code, _OTHER) for code in codes):
+        yield "\n".join(["The approvers saw these kinds of warnings:", *(f"  - {kind}" for kind in kinds)])

@@ -1,0 +1,324 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps the bundles and the status file in each publish directory up to date, and retries after failures.
+
+This module also writes published files to a directory atomically and durably.
+"""
+
+import os
+import secrets
+import stat
+import threading
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+from coordinator.log.head import LogHead
+from coordinator.process.threads import Worker
+from coordinator.publishing.documents import STATUS_NAME, StatusSigner, write_bundle
+from coordinator.publishing.publish_bucket import PublishBucket
+from coordinator.publishing.service_store import AddOnStore, read_add_on_files
+from coordinator.storage.bucket import UNREACHABLE, BucketSettings
+from coordinator.storage.transaction import LabelCache, Transaction
+from coordinator.writer.writer import Writer
+from quorumseal.artifacts.sidecars import write_sidecars
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.transport import PendingDelivery, PublishedRelease
+from quorumseal.rules.bundle_builder import bundle_name, changes_publication, witnessed_since
+from quorumseal.rules.release_validity import Validity, validity_of
+
+_NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
+_READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
+MAX_REPORTED_ADD_ON_ERRORS: Final = 8
+_BOOKMARK_NAME: Final = ".quorumseal-delivered"
+_ENTRIES_PER_READ: Final = 500
+_IDLE_SECONDS: Final = 10.0
+_REST_FACTOR: Final = 4
+"""A sync sleeps for this multiple of its CPU time, so that it holds the GIL at most a fifth of the time."""
+
+
+class PublishDirectory(Frozen, kw_only=False):
+    """A directory that receives bundles and the status file.
+
+    To prevent symlink attacks, files are opened relative to a descriptor for the directory, and symbolic
+    links inside it are never followed.
+    """
+
+    path: Path
+
+    def has(self, name: str, data: bytes) -> bool:
+        """Return whether the named file exists and has exactly these contents."""
+        return self.find(name, len(data)) == data
+
+    def find(self, name: str, max_bytes: int) -> bytes | None:
+        """Read up to ``max_bytes + 1`` bytes of a file. Return None if it is missing or not a plain file."""
+        with self._working(name) as directory:
+            return _read(directory, name, max_bytes)
+
+    def add(self, name: str, data: bytes) -> None:
+        """Write a file. If a different file has this name, keep that file as ``replaced-HASH``."""
+        with self._working(name) as directory:
+            found = _read(directory, name, len(data))
+            if found is not None and found != data:
+                backup_name = f"replaced-{sha256(found).hexdigest()[:16]}"
+                with suppress(FileExistsError):
+                    os.link(
+                        name, backup_name, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False
+                    )
+            if found != data:
+                _write(directory, name, data)
+
+    def replace(self, name: str, data: bytes) -> None:
+        """Write a file, and overwrite any existing file that has this name."""
+        with self._working(name) as directory:
+            _write(directory, name, data)
+
+    def replace_sidecars(self, release: str, files: Mapping[str, bytes]) -> None:
+        """Make these the only add-on files next to a release's bundle."""
+        write_sidecars(str(self.path), release, files.items())
+
+    @contextmanager
+    def _working(self, name: str) -> Iterator[int]:
+        if Path(name).name != name or name in ("", ".."):
+            raise ValueError(f"{name!r} is not a plain file name")
+        try:
+            self.path.mkdir(parents=True, exist_ok=True)
+            directory = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            try:
+                yield directory
+            finally:
+                os.close(directory)
+        except OSError as error:
+            raise UserFacingError(
+                "publication.directory",
+                f"cannot publish {name} in {self.path}: {error.strerror}",
+                "Check that the directory has free space and is writable by the coordinator.",
+            ) from None
+
+
+def _write(directory: int, name: str, data: bytes) -> None:
+    draft = f".{secrets.token_hex(16)}.draft"  # A name derived from the target's name could be too long.
+    file = os.open(draft, _NEW, 0o644, dir_fd=directory)
+    try:
+        with os.fdopen(file, "wb") as stream:
+            os.fchmod(file, 0o644)  # Published files must be world-readable despite the service's umask.
+            stream.write(data)
+            stream.flush()
+            os.fsync(file)
+        os.replace(draft, name, src_dir_fd=directory, dst_dir_fd=directory)
+    finally:
+        with suppress(FileNotFoundError):
+            os.unlink(draft, dir_fd=directory)
+    os.fsync(directory)
+
+
+def _read(directory: int, name: str, max_bytes: int) -> bytes | None:
+    try:
+        found = os.stat(name, dir_fd=directory, follow_symlinks=False)
+    except FileNotFoundError:
+        return None
+    if not stat.S_ISREG(found.st_mode):
+        return None
+    with os.fdopen(os.open(name, _READ, dir_fd=directory), "rb") as stream:
+        return stream.read(min(found.st_size, max_bytes) + 1)
+
+
+class BundleWriter:
+    """Publishes bundles, with one thread per directory so that a hung directory does not block the others."""
+
+    def __init__(
+        self, writer: Writer, directories: Sequence[Path], bucket: BucketSettings | None = None
+    ) -> None:
+        self._writer = writer
+        self._statuses, self.addon_store = StatusSigner(writer), AddOnStore(writer)
+        self._deliveries = [
+            DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
+        ]
+        if bucket is not None:
+            self._deliveries.append(DirectorySync(writer, self._statuses, PublishBucket(bucket)))
+
+    def start(self) -> None:
+        for delivery in self._deliveries:
+            self._writer.watch(delivery.wake)
+            delivery.worker.start()
+
+    def close(self) -> None:
+        for delivery in self._deliveries:
+            delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
+
+    def obstacles(self) -> list[UserFacingError]:
+        """Return the current errors of the publish directories and of add-ons."""
+        of_add_ons = list(self.addon_store.errors.values())[:MAX_REPORTED_ADD_ON_ERRORS]
+        return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_add_ons]
+
+    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
+        """Store an add-on's files for a release, and write them next to its bundle in every directory.
+
+        This runs in the add-on's thread, which reports and retries a failure. The bucket comes last, and is
+        not contacted while it is unreachable, so that it cannot delay withdrawals from the directories.
+        """
+        self.addon_store.put_files(add_on, release, files)
+        for delivery in self._deliveries:
+            if (obstacle := delivery.obstacle) and UNREACHABLE in obstacle.reason:
+                raise UserFacingError(obstacle.code, obstacle.reason, obstacle.next_step)
+            delivery.sync_add_on_files(release)
+
+    def has_published(self, request: str) -> bool:
+        """Return whether the bundle for this request digest is in every publish directory."""
+        with suppress(QuorumsealError):
+            return len(self.get_published(request).places) == len(self._deliveries)
+        return False
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        """Return the status file and the bundle for a request digest. For None, return only the status file.
+
+        A bundle is available only after the request is approved and witnesses have cosigned the log.
+        """
+        head, status = self._statuses.find_status()
+        if head is None or status is None:
+            raise QuorumsealError("status.missing")
+        name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[PendingDelivery, ...]()
+        if request is not None:
+            with self._writer.storage.reading(head.state.size) as transaction:
+                ceremony = load_ceremony(transaction, request)
+                name, bundle = bundle_name(ceremony), write_bundle(ceremony, transaction)
+                is_valid = ceremony.request.action.releases and (
+                    validity_of(ceremony, head.state, transaction, at=self._writer.clock.now()).condition
+                    is Validity.GOOD
+                )
+            if is_valid:
+                # Check deliveries first, so that the files of every completed delivery are included.
+                undelivered = self.addon_store.find_undelivered(ceremony)
+                beside = self.addon_store.find_files(ceremony)
+        end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
+        places = (sync.find_place(head, name, bundle, until=end) for sync in self._deliveries)
+        return PublishedRelease(
+            bundle_name=name,
+            bundle=bundle,
+            status=status,
+            places=tuple(filter(None, places)),
+            beside=tuple(beside.items()),
+            undelivered=undelivered,
+        )
+
+
+class DirectorySync:
+    """Keeps one publish directory or bucket up to date with the log.
+
+    A bookmark file in the directory records the last log position that was published there. A directory that
+    is new, emptied, or on a standby's own disk has no bookmark, so it is filled from the start of the log.
+    """
+
+    def __init__(
+        self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory | PublishBucket
+    ) -> None:
+        self._writer, self._statuses, self._directory = writer, statuses, directory
+        self.worker = Worker(f"publisher to {directory.path}", self._work)
+        self.obstacle: UserFacingError | None = None
+        self._state: LogState | None = None
+        self._reached = 0
+        self._moved, self._add_on_files_lock = threading.Condition(), threading.Lock()
+
+    def wake(self, head: LogHead) -> None:
+        """Wake the worker only if the published files change, since a needless pass delays the next one."""
+        before, self._state = self._state, head.state
+        if before is None or changes_publication(before, head.state):
+            self.worker.wake()
+
+    def find_place(self, head: LogHead, name: str, bundle: bytes, *, until: float) -> str | None:
+        """Wait for the sync, and return the bundle's path, or the status file's path if ``name`` is empty.
+
+        Return None if the file is not in the directory by the monotonic time ``until``.
+        """
+        if self._reached < head.state.size:
+            self.worker.wake()
+        with self._moved:
+            self._moved.wait_for(
+                lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()
+            )
+        # A bucket is not read here, because a slow one would use up the threads that also serve vetoes.
+        must_read = name and isinstance(self._directory, PublishDirectory)
+        with suppress(UserFacingError):
+            if self._reached >= head.state.size and (not must_read or self._directory.has(name, bundle)):
+                return f"{self._directory.path}/{name or STATUS_NAME}"
+        return None
+
+    def sync_add_on_files(self, release: str) -> None:
+        """Update a release's add-on files in the directory to match the database."""
+        with self._add_on_files_lock:
+            with self._writer.storage.reading() as transaction:
+                files = read_add_on_files(transaction, release)
+            self._directory.replace_sidecars(release, files)
+
+    def _work(self) -> float:
+        if not self._writer.is_serving:
+            self.obstacle = None  # A standby does not retry, so it would report an old failure forever.
+            return 1.0
+        if self._writer.find_reason_not_to_sign():
+            return 1.0
+        began = time.thread_time()
+        try:
+            reached, obstacle = self._deliver(), self._statuses.omission
+        except UserFacingError as error:
+            reached, obstacle = self._reached, error
+        is_new = obstacle is not None and self.obstacle is None
+        with self._moved:
+            self._reached, self.obstacle = reached, obstacle
+            self._moved.notify_all()
+        self.worker.rest(_REST_FACTOR * (time.thread_time() - began))
+        if obstacle is not None and is_new:
+            raise obstacle  # The worker logs the error, so raise it only the first time.
+        return _IDLE_SECONDS if obstacle is None else 1.0
+
+    def _deliver(self) -> int:
+        # Write the status file first, because verifiers reject a new bundle with an older status file.
+        head, status = self._publish_status(None)
+        if head is None:
+            return 0
+        position = self._read_bookmark(head.state.size)
+        while position < head.state.size and not self.worker.is_stopping:
+            end = min(head.state.size, position + _ENTRIES_PER_READ)
+            with self._writer.storage.reading(end) as transaction:
+                transaction.cache = LabelCache()  # Building a bundle looks up its policy several times.
+                ceremonies = witnessed_since(transaction, position)
+                bundles = [
+                    (bundle_name(ceremony), write_bundle(ceremony, transaction)) for ceremony in ceremonies
+                ]
+                bookmark = _bookmark_at(transaction, end)
+            for ceremony, (name, bundle) in zip(ceremonies, bundles, strict=True):
+                _, status = self._publish_status(status)  # A revocation must not wait for a long backlog.
+                self._directory.add(name, bundle)
+                self.sync_add_on_files(ceremony.release)
+            if bundles or end < head.state.size:
+                self._directory.replace(_BOOKMARK_NAME, bookmark)
+            position = end
+        return position
+
+    def _publish_status(self, published: bytes | None) -> tuple[LogHead | None, bytes | None]:
+        """Write the current status file unless it equals ``published``, and return it with its log head."""
+        head, status = self._statuses.find_status()
+        if status is not None and status != published and not self._directory.has(STATUS_NAME, status):
+            self._directory.replace(STATUS_NAME, status)
+        return head, status
+
+    def _read_bookmark(self, size: int) -> int:
+        """Return the bookmarked position, or 0 if the bookmark's entry hash does not match this log."""
+        found = self._directory.find(_BOOKMARK_NAME, 200) or b""
+        number = found.partition(b" ")[0]
+        position = int(number) if number.isdigit() else 0
+        if not 0 < position <= size:
+            return 0
+        with self._writer.storage.reading(size) as transaction:
+            return position if found == _bookmark_at(transaction, position) else 0
+
+
+def _bookmark_at(transaction: Transaction, position: int) -> bytes:
+    leaf = transaction.read_nodes([position - 1])[position - 1]
+    return f"{position} {digest_of(leaf)}\n".encode()

@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Obtains the release key's signatures for each valid release, and publishes them next to the bundle.
+
+``service`` runs ``exporter``, which requests the signatures and verifies them before they are published.
+``policy_updates`` keeps each signing host informed of the active policy.
+
+For a threshold key, ``key_manager`` reaches the key share holders through ``long_polling``, and uses
+``orchestration`` to create the key, reshare it, or sign with it. The coordinator never sees a share.
+"""

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Obtains the release key's signatures for each valid release, and publishes them next to the bundle.
+
+The coordinator builds the published files itself from the release request, and verifies each signature that
+goes into them. A compromised signing host therefore cannot make the coordinator publish other content.
+"""
+
+import logging
+import threading
+from collections.abc import Mapping
+from datetime import timedelta
+from functools import partial
+from typing import Final
+
+from coordinator.release_key.key_manager import ThresholdKeyManager
+from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.release_exporters import ReleaseExporter
+from quorumseal.errors import BadSignatureError, UserFacingError
+from quorumseal.kernel.signers import Key
+from quorumseal.release_key import DIRECTORY
+from quorumseal.release_key.signatures import files_of, messages_of
+from quorumseal.release_key.signing_conditions import (
+    MAX_STATUS_AGE,
+    OUTDATED,
+    check_may_sign,
+    find_release_key,
+)
+from quorumseal.release_key.signing_protocol import (
+    SignRequest,
+    invalid_response_error,
+    read_command,
+    request_signatures,
+)
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState, find_witnessed_status
+from quorumseal.statements.notes import require_readable
+
+_REPORT_UNSIGNED_FOR: Final = timedelta(days=7)
+"""How long after its approval a release that no longer meets the quorum is reported as a failure.
+
+After this period, the release is only logged and skipped, because a new key encounters many old releases.
+"""
+
+
+def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
+    """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
+    make = partial(make_files, host, key_manager=key_manager)
+    ReleaseExporter(host, DIRECTORY, make, edition=edition_of).follow(stop)
+
+
+def edition_of(state: LogState, ceremony: CeremonyState) -> str:
+    """Return the ID of the product's release key.
+
+    When the policy assigns a different release key to the product, the release is signed again with that key.
+    """
+    key = find_release_key(state.policy, ceremony.request.product)
+    return "" if key is None else key.id
+
+
+def make_files(
+    host: SubscriberHost, ceremony: CeremonyState, key_manager: ThresholdKeyManager | None = None
+) -> Mapping[str, bytes]:
+    """Have a release signed, and return the files to publish, by name.
+
+    The result is empty if the product has no release key, or if an old release no longer meets the quorum.
+    """
+    with host.log() as (state, _):
+        organisation = state.root.organisation
+        key = find_release_key(state.policy, ceremony.request.product)
+    if key is None:
+        return {}
+    try:
+        check_may_sign(key, ceremony.ceremony, state.policy)
+    except UserFacingError as error:
+        if error.code != OUTDATED or host.now() < ceremony.chain[-1].entry.at + _REPORT_UNSIGNED_FOR:
+            raise
+        logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
+        return {}
+    messages = messages_of(organisation, ceremony.request, ceremony.policy, key)
+    holders = require_readable(state.settings).holders
+    if key_manager and holders and holders.key == Key.of(key).id:
+        _require_fresh_status(host)
+        signatures: Mapping[bytes, bytes] = key_manager.sign(state, ceremony.request.digest, messages)
+    else:
+        signatures = _sign(host, ceremony, messages)
+    try:
+        return files_of(organisation, ceremony.request, ceremony.policy, key, signatures)
+    except BadSignatureError:
+        raise invalid_response_error() from None
+
+
+def _sign(
+    host: SubscriberHost, ceremony: CeremonyState, messages: tuple[bytes, ...]
+) -> Mapping[bytes, bytes]:
+    """Request signatures from the signing host, and return them by message without verifying them."""
+    command = read_command(host.settings_file, ceremony.request.product)
+    _require_fresh_status(host)
+    published = host.published(ceremony.request.digest)
+    response = request_signatures(command, SignRequest(bundle=published.bundle, status=published.status))
+    return dict(zip(messages, response.signatures, strict=False))
+
+
+def _require_fresh_status(host: SubscriberHost) -> None:
+    """Request a new status entry and raise an error, unless a recent status entry has been witnessed.
+
+    The signing host rejects a status that is older than ``MAX_STATUS_AGE``. The daily status entry can be too
+    old if the host was unreachable for a while, or if a witness cosigned late.
+    """
+    with host.log() as (state, history):
+        found = find_witnessed_status(state, history)
+    since = host.now() - MAX_STATUS_AGE * 0.75
+    if found is None or found.entry.policy != state.policy.digest or found.entry.at <= since:
+        host.renew_status(MAX_STATUS_AGE / 2)
+        reason = "The release key cannot sign until the witnesses have cosigned the current log"
+        next_step = "Ask a witness to run:"
+        raise UserFacingError("release_key.waiting", reason, next_step, command="quorumseal agent run --once")

@@ -1,0 +1,273 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets the coordinator sign a release request for a CI job whose OIDC token satisfies the policy.
+
+The coordinator also resumes the release requests of CI jobs that a policy change has interrupted. A job has
+no key and has usually finished, so it cannot run ``request --reapprove``. The coordinator repeats the request
+with the job's original token instead. Approvers do not need to trust a repeated request, because each agent
+checks the job's token again under the new policy.
+"""
+
+import asyncio
+import logging
+import os
+import re
+import threading
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Any, Final
+
+import jwt
+
+from coordinator.api.service_calls import AdmittedJob
+from coordinator.services.log_subscribers import WAIT_SECONDS, SubscriberHost
+from quorumseal.addon_api.host_interfaces import reporting
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.interop.job_request_checks import check_job
+from quorumseal.interop.oidc_token import (
+    IssuerKeys,
+    JobRequestParams,
+    check_token,
+    fetch_keys,
+    find_job,
+    open_token,
+)
+from quorumseal.kernel.documents import Subject, read_payload, write_payload
+from quorumseal.kernel.entries import EntryType
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import MAX_ARTIFACTS, Request
+from quorumseal.keys.key_loader import open_key, resolve_source
+from quorumseal.messages.errors import explain_to_member
+from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.values import (
+    check_name,
+    check_version,
+    digest_of,
+    truncate_to_milliseconds,
+)
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.rpc.protobuf_conversion import at_most, read_object
+from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
+from quorumseal.rules.admission import MAX_EVIDENCE_FILES
+from quorumseal.rules.approval_renewal import draft_resumed_request, find_interrupted, first_requested_at
+from quorumseal.statements.attachments import SALT_BYTES, Attachment
+from quorumseal.statements.notes import (
+    TOKEN_FILE,
+    Evidence,
+    RequestNotes,
+    attachments_of,
+    require_readable,
+)
+from quorumseal.system.request_deadlines import plan_times
+from quorumseal.system.settings import reading_settings
+
+RETRY_SECONDS: Final = 15.0
+_FINAL_CODES: Final = ("job.token", "request.", "release.", "attachment.missing")
+"""Prefixes of the error codes that are permanent, because a retry under the same policy would fail again."""
+_log = logging.getLogger("ci")
+
+
+class JobResumer:
+    """Follows the log, and repeats interrupted job requests once after each policy change or restart."""
+
+    def __init__(self, host: SubscriberHost, key: PrivateKey) -> None:
+        self._host, self._key = host, key
+        self._position = 0
+
+    def follow(self, stop: threading.Event) -> None:
+        """Sign CI jobs' requests again whenever a policy change interrupts them, until ``stop`` is set.
+
+        Failures are reported and retried.
+        """
+        while not stop.is_set():
+            with reporting(self._host, "ci", "interrupted requests"):
+                self.work(wait_seconds=WAIT_SECONDS)
+                continue
+            stop.wait(RETRY_SECONDS)
+
+    def work(self, *, wait_seconds: float = 0) -> None:
+        """Read new log entries and, if one of them is a policy, resume the interrupted job requests.
+
+        Raises:
+            UserFacingError: If a request could not be resumed, but a later retry might succeed.
+        """
+        entries = self._host.entries(self._position, wait_seconds=wait_seconds)
+        # Every log starts with a policy entry, so a restarted coordinator also checks for requests once.
+        if not any(logged.entry.type is EntryType.POLICY for logged in entries):
+            self._position += len(entries)
+            return
+        with self._host.log() as (state, history):
+            interrupted = find_interrupted(state, history, at=self._host.now())
+        temporary_failure = None
+        for ceremony, is_resumable in interrupted:
+            if is_resumable and ceremony.ceremony.request_key == Key.of(self._key.public):
+                try:
+                    self._resume(ceremony, state)
+                except QuorumsealError as error:
+                    explained = explain_to_member(error)
+                    if error.code.startswith(_FINAL_CODES):
+                        _log.warning("The job for %s must run again: %s", ceremony.release, explained.reason)
+                    else:  # An issuer that is down must not delay the jobs of another issuer.
+                        temporary_failure = explained
+        if temporary_failure is not None:
+            raise temporary_failure
+        self._position = state.size
+
+    def _resume(self, ceremony: CeremonyState, state: LogState) -> None:
+        now = truncate_to_milliseconds(self._host.now())
+        request = draft_resumed_request(ceremony, state.policy.digest, at=now)
+        with self._host.log() as (_, history):
+            requested_at = first_requested_at(
+                ceremony, ceremonies_of(history, request.product, request.version)
+            )
+        attachments = self._host.attachments(attachments_of(request))
+        evidence = {
+            file.name: attachments[file.attachment].content
+            for file in require_readable(ceremony.notes).evidence
+            if file.attachment in attachments
+        }
+        is_same_log = ceremony.ceremony.policy.log.origin == state.policy.log.origin
+        # Agents make the same check, so a request that fails it could never be approved.
+        check_job(
+            request, evidence, require_readable(state.settings), at=requested_at if is_same_log else now
+        )
+        self._host.submit(sign_payload(write_payload(request), self._key), [*attachments.values()])
+
+
+MAX_KEYS_AGE: Final = timedelta(minutes=1)
+"""How long an issuer's keys are cached. Caching keeps callers from flooding the issuer with requests."""
+
+
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Run the coordinator's service for CI jobs, if ``coordinator.toml`` sets ``job_key`` under ``[ci]``."""
+    with reading_settings(host.settings_file, "ci") as fields:
+        if not fields.names():
+            return
+        fields.require_known("job_key")
+        source = resolve_source(fields.text("job_key"), host.settings_file.parent)
+    key = open_key(source, bytes)
+    host.admit_jobs(OidcAdmission(host, key).admit)
+    JobResumer(host, key).follow(stop)
+
+
+class OidcAdmission:
+    """Authenticates a CI job by its token, and only then parses and submits the job's request."""
+
+    def __init__(self, host: SubscriberHost, key: PrivateKey) -> None:
+        self._host, self._key = host, key
+        self._fetches: dict[str, tuple[datetime, asyncio.Task[IssuerKeys]]] = {}
+        self._submit_lock = threading.Lock()
+
+    async def admit(self, header: str, state: LogState) -> AdmittedJob:
+        """Check a header of the form ``Job PRODUCT@VERSION TOKEN``, and return the authenticated job."""
+        if not (parts := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
+            raise QuorumsealError("caller.token")
+        product, version, token = check_name(parts[1]), check_version(parts[2]), parts[3].encode()
+        keys = await self._fetch_keys(find_job(require_readable(state.settings), product).issuer)
+        push = open_token(
+            token, keys, require_readable(state.settings), product, version, at=self._host.now()
+        )
+        start = partial(self._start, (product, version), token, keys, state)
+        return AdmittedJob(person=push.person, key=self._key.public, start=start)
+
+    async def _fetch_keys(self, issuer: str) -> IssuerKeys:
+        """Return an issuer's keys.
+
+        Concurrent callers share the result of one download, even if it fails, and wait without blocking a
+        thread.
+        """
+        at = self._host.now()
+        if issuer not in self._fetches or at - self._fetches[issuer][0] >= MAX_KEYS_AGE:
+            self._fetches[issuer] = at, asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))
+        _, fetch = self._fetches[issuer]
+        await asyncio.wait([fetch])
+        require(fetch.exception() is None, "job.issuer")
+        return fetch.result()
+
+    def _start(
+        self,
+        release: tuple[str, str],
+        token: bytes,
+        keys: IssuerKeys,
+        state: LogState,
+        sent: RequestReleaseForJobRequest,
+    ) -> str | None:
+        require(TOKEN_FILE not in sent.evidence, "request.name_twice", name=TOKEN_FILE)
+        files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
+        params = JobRequestParams(
+            product=release[0],
+            version=release[1],
+            artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),
+            evidence={name: digest_of(data) for name, data in files.items()},
+            download=sent.download_url or None,
+            ticket=sent.ticket or None,
+        )
+        with self._submit_lock:
+            at = self._host.now()
+            person = check_token(token, keys, require_readable(state.settings), params, at=at).person
+            existing, is_logged = self._find_existing(params, token)
+            if existing is not None:
+                return None if is_logged else existing
+            files[TOKEN_FILE] = token
+            attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
+            payload = write_payload(_draft_request(params, person, attached, state, at))
+            self._host.submit(sign_payload(payload, self._key), [*attached.values()])
+            return read_payload(payload, Request).digest
+
+    def _find_existing(self, params: JobRequestParams, token: bytes) -> tuple[str | None, bool]:
+        """Return a job's identical open or approved request, if any, and whether the token is in the log.
+
+        Every member can read the tokens in the log, so such a token must not get an upload ticket. To prevent
+        a replay, such as reopening a rejected request, this method raises ``job.used`` if the token belongs
+        only to requests that ended unapproved.
+        """
+        with self._host.log() as (state, history):
+            ceremonies = ceremonies_of(history, params.product, params.version)
+            machines = require_readable(state.settings).job_machines
+        existing, is_logged = None, False
+        for ceremony in (ceremony for ceremony in ceremonies if ceremony.request.signer in machines):
+            evidence = require_readable(ceremony.notes).evidence
+            token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
+            for attachment in self._host.attachments(token_digests).values():
+                claims = _read_claims(attachment.content)
+                is_logged |= claims == _read_claims(token)
+                if ceremony.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:
+                    existing = ceremony.request.digest
+        require(
+            existing is not None or not is_logged, "job.used", release=f"{params.product}@{params.version}"
+        )
+        return existing, is_logged
+
+
+def _read_claims(token: bytes) -> Any:
+    """Return the claims of an already verified token, which identify it regardless of how it is encoded."""
+    return jwt.decode(token, options={"verify_signature": False})
+
+
+def _draft_request(
+    params: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
+) -> Request:
+    rule = state.policy.find_rule(Action.RELEASE, params.product)
+    deadline, expires = plan_times(None, params.product, rule, state.settings, at=at)
+    evidence = tuple(
+        Evidence(name=name, attachment=attachment.digest) for name, attachment in attached.items()
+    )
+    return Request(
+        signer=find_job(require_readable(state.settings), params.product).machine,
+        signed_at=at,
+        policy=state.policy.digest,
+        action=Action.RELEASE,
+        product=params.product,
+        version=params.version,
+        artifacts=params.artifacts,
+        expires=expires,
+        waivers=frozenset(),
+        lifts=frozenset(),
+        on_behalf_of=person,
+        notes=RequestNotes(
+            deadline=deadline, download=params.download, evidence=evidence, ticket=params.ticket
+        ).to_json(),
+    )

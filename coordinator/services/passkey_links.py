@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Creates the personal links with which passkey users open a request on the approval page.
+
+The approval page's API has no sign-in, and a request's digest is not a secret: members and CI logs have it,
+and a dashboard reader may be able to guess it. A link therefore contains a token, which is an HMAC of the
+digest and the signer's name under a key that only the coordinator has. Only the notification to that signer
+contains the token. This prevents an outsider from reading findings, and prevents a requester from sending
+a signer the link of a decoy request in order to divert a rejection.
+"""
+
+import hmac
+import secrets
+import threading
+from typing import Final
+
+from coordinator.services.log_subscribers import SubscriberHost
+
+_KEY_NAME: Final = ("passkeys", "link key")
+_KEY_BYTES: Final = 32
+_TOKEN_BYTES: Final = 16
+_key_lock = threading.Lock()
+
+
+def link_token(host: SubscriberHost, request: str, name: str) -> str:
+    """Return the token that lets one signer read one request. The first call creates the key."""
+    with _key_lock:  # Otherwise, two notification channels could each create a key.
+        if (key := host.get_value(*_KEY_NAME)) is None:
+            host.put_value(*_KEY_NAME, key := secrets.token_bytes(_KEY_BYTES))
+    return hmac.digest(key, f"{request} {name}".encode(), "sha256")[:_TOKEN_BYTES].hex()
+
+
+def passkey_link(host: SubscriberHost, page: str, request: str, name: str) -> str:
+    """Return a signer's link to a request on the approval page that has the origin ``page``."""
+    return f"{page}/#{request.removeprefix('sha256:')}/{name}/{link_token(host, request, name)}"

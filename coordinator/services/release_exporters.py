@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Publishes an add-on's files for each valid release, and withdraws them when it becomes invalid.
+
+The files are meant for standard tools such as GPG, which cannot check whether Quorumseal has revoked a
+release. For that reason, nothing is published for a break-glass release, whose approval expires, and all
+add-ons share the logic in this module that withdraws their files.
+"""
+
+import threading
+import time
+from collections.abc import Callable, Mapping
+from typing import TypeAlias
+
+from coordinator.publishing.export_progress import (
+    CURSOR_KEY,
+    DeliveryCursor,
+    DeliveryRecord,
+    find_delivered,
+    store_delivered,
+)
+from coordinator.publishing.release_scans import (
+    MAX_BACKLOG_ITEMS,
+    MAX_PAGE_RELEASES,
+    Scan,
+    read_page,
+    scans_since,
+)
+from coordinator.services.log_subscribers import MAX_PAUSE_SECONDS, WAIT_SECONDS, SubscriberHost
+from quorumseal.addon_api.host_interfaces import reporting
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies
+from quorumseal.replay.log_state import LogState
+from quorumseal.rules.release_validity import Validity, validity_of
+
+Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
+"""A function that identifies what the exported files depend on apart from the release, such as a key.
+
+When the returned string changes, the files are withdrawn and published again.
+"""
+
+
+class ReleaseExporter:
+    """Maintains a directory ``PRODUCT@VERSION.ADD_ON`` next to the bundle of each valid release.
+
+    ``make`` returns the contents of the directory, by file name. If it raises an exception, it is retried
+    with exponential backoff. It must be idempotent, because a call can be repeated after a crash.
+    """
+
+    def __init__(
+        self,
+        host: SubscriberHost,
+        add_on: str,
+        make: Callable[[CeremonyState], Mapping[str, bytes]],
+        *,
+        edition: Edition = lambda *_: "",
+    ) -> None:
+        self._host, self._add_on, self._make, self._edition = host, add_on, make, edition
+        self._retries: dict[str, tuple[float, float]] = {}
+        """The next retry time and backoff delay of each release, so one failure does not block the rest."""
+
+    def follow(self, stop: threading.Event) -> None:
+        """Process the log until ``stop`` is set. Errors are reported to the host instead of raised."""
+        self._host.expect(self._add_on)
+        while not stop.is_set():
+            with reporting(self._host, self._add_on):
+                self.work(stop, wait_seconds=WAIT_SECONDS)
+                continue
+            stop.wait(WAIT_SECONDS)
+
+    def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
+        """Queue the releases that new log entries affect, and process the queue for about one second."""
+        stored_cursor = self._host.get_value(self._add_on, CURSOR_KEY)
+        cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
+        has_news = self._host.entries(cursor.position, wait_seconds=wait_seconds)
+        if not self._host.is_serving:
+            return
+        if has_news or cursor.scans:
+            cursor = self._advance(cursor)
+        # Return to the log soon, so that withdrawing a newly revoked release does not wait for a backlog.
+        ends_at = time.monotonic() + WAIT_SECONDS
+        finished = set()
+        for release in sorted(cursor.due, key=lambda name: self._retries.get(name, (0.0,))[0]):
+            if stop.is_set() or time.monotonic() > ends_at:
+                break
+            if self._attempt(release):
+                finished.add(release)
+        cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
+        if (written := write_file(cursor)) != stored_cursor:
+            self._host.put_value(self._add_on, CURSOR_KEY, written)
+
+    def _advance(self, cursor: DeliveryCursor) -> DeliveryCursor:
+        # Failing releases do not count as work, so a signing outage cannot stop a scan that withdraws files.
+        is_busy = len({*cursor.due} - self._retries.keys()) >= MAX_PAGE_RELEASES
+        with self._host.log() as (state, history):
+            new = [*scans_since(cursor.position, state, history)]
+            touched, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
+        due = tuple(dict.fromkeys([*touched, *cursor.due]))
+        for release in (*touched, *due[MAX_BACKLOG_ITEMS:]):
+            self._retries.pop(release, None)
+        # The releases that do not fit are found again by a later scan of everything.
+        scans += (Scan(),) if due[MAX_BACKLOG_ITEMS:] else ()
+        return DeliveryCursor(position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans or None)
+
+    def _attempt(self, release: str) -> bool:
+        due, pause = self._retries.get(release, (0, WAIT_SECONDS))
+        if time.monotonic() < due:
+            return False
+        with reporting(self._host, self._add_on, release):
+            if self._reconcile(release):
+                self._retries.pop(release, None)
+                return True
+        self._retries[release] = time.monotonic() + pause, min(2 * pause, MAX_PAUSE_SECONDS)
+        return False
+
+    def _reconcile(self, release: str) -> bool:
+        """Publish or withdraw a release's files so that they match its current validity.
+
+        Returns:
+            False if the release is on hold. A hold expires without a log entry, so the release must stay in
+            the queue.
+        """
+        record = find_delivered(self._host.get_value, self._add_on, release)
+        with self._host.log() as (state, history):
+            cases = find_ceremonies(history, index_keys.released(*release.split("@", 1)))
+            conditions = {
+                validity_of(ceremony_state, state, history, at=self._host.now()).condition: ceremony_state
+                for ceremony_state in cases
+                if ceremony_state.release == release
+            }
+        ceremony_state = conditions.get(Validity.GOOD)
+        wanted = None
+        if ceremony_state:
+            edition = self._edition(state, ceremony_state)
+            wanted = DeliveryRecord(request=ceremony_state.request.digest, edition=edition)
+        if record is not None and replace(record, is_done=False) != wanted:
+            store_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
+            self._host.put_beside(self._add_on, release, {})
+            store_delivered(self._host.put_value, self._add_on, release, record := None)
+        if ceremony_state is not None and wanted is not None and not (record and record.is_done):
+            # Record the attempt first, so that partly published files are also withdrawn later.
+            store_delivered(self._host.put_value, self._add_on, release, wanted)
+            self._host.put_beside(self._add_on, release, self._make(ceremony_state))
+            store_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
+        return Validity.HELD not in conditions

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Requests and publishes an RFC 3161 timestamp for the commit entry of each valid release.
+
+Bundles are published independently, so an unreachable timestamp authority does not block a release.
+"""
+
+import secrets
+import threading
+from pathlib import Path
+from typing import Final, Self
+
+from cryptography.x509 import Certificate
+
+from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.release_exporters import ReleaseExporter
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.interop.rfc3161 import (
+    ADD_ON,
+    MAX_RESPONSE_BYTES,
+    RESPONSE_FILE,
+    load_root,
+    open_timestamp_response,
+    write_request,
+)
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl, parse_http_url
+
+MAX_CALL_SECONDS: Final = 10.0
+_COMMIT_FILE: Final = "commit.json"
+"""This file is published for ``openssl ts -verify``. Quorumseal reads the commit entry from the bundle."""
+_NONCE_BITS: Final = 128
+_HEADERS: Final = {"Content-Type": "application/timestamp-query", "Accept": "application/timestamp-reply"}
+
+
+class TimestampAuthority(Frozen):
+    """A timestamp authority, identified by its URL and its pinned root certificate."""
+
+    address: HttpUrl
+    root: Certificate
+
+    @classmethod
+    def read(cls, fields: FieldReader, directory: Path) -> Self:
+        """Read the ``[timestamps]`` settings. The path of the certificate is relative to ``directory``."""
+        fields.require_known("url", "root")
+        try:
+            url = parse_http_url(fields.text("url"))
+        except ValueError:
+            raise fields.invalid_field("url", "an http or https URL") from None
+        return cls(address=url, root=load_root(str(directory / fields.text("root"))))
+
+    def fetch_response(self, message: bytes) -> bytes:
+        """Request a timestamp for ``message``, and return the verified response in DER encoding."""
+        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)
+        try:
+            request = write_request(message, nonce)
+            response = client.call("POST", self.address, _HEADERS, request, max_bytes=MAX_RESPONSE_BYTES)
+        except HttpRequestError as error:
+            raise self._unreachable_error(str(error)) from None
+        if response.status != 200:
+            raise self._unreachable_error(f"HTTP status {response.status}")
+        return open_timestamp_response(response.body, message, self.root, nonce=nonce).answer
+
+    def _unreachable_error(self, cause: str) -> UserFacingError:
+        reason = f"Cannot get a timestamp from {self.address.host} ({cause})"
+        next_step = "The coordinator will retry. Check url under [timestamps], and the network connection."
+        return UserFacingError("timestamp.unreachable", reason, next_step)
+
+
+def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
+    """Keep the published timestamps in sync with the valid releases until ``stop`` is set."""
+    ReleaseExporter(host, ADD_ON, lambda ceremony: make_files(host, authority, ceremony)).follow(stop)
+
+
+def make_files(
+    host: SubscriberHost, authority: TimestampAuthority, ceremony: CeremonyState
+) -> dict[str, bytes]:
+    """Return the contents of a release's timestamp directory, by file name.
+
+    The authority's first response is stored and reused. If the files are published again after a hold, a new
+    timestamp would state a later time and therefore prove less.
+    """
+    commit = ceremony.chain[-1].entry.data
+    storage_key = f"answer {digest_of(commit)}"
+    if (response_der := host.get_value(ADD_ON, storage_key)) is None:
+        host.put_value(ADD_ON, storage_key, response_der := authority.fetch_response(commit))
+    return {_COMMIT_FILE: commit, RESPONSE_FILE: response_der}

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Defines notifications, their recipients, and the interface of the channels that deliver them.
+
+This module also schedules reminders, halfway to a deadline and shortly before it. With a business calendar,
+reminders are sent during working hours. Reminders for urgent requests ignore the calendar.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final, Protocol
+from zoneinfo import ZoneInfo
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen, field
+from quorumseal.replay.log_state import LogState
+from quorumseal.statements.calendar import BusinessCalendar, working_periods
+from quorumseal.statements.notes import Unreadable
+
+AUDIT: Final = "audit"
+"""The name of a special recipient who is not a signer, but receives all organization-wide notifications."""
+MAX_DELIVERY_SECONDS: Final = 10.0
+
+
+class Notification(Frozen, kw_only=True):
+    """An event that people should be told about.
+
+    Recipients cannot verify a notification, so it never contains a check mark. To prevent phishing, a
+    notification never contains free-form text from a person or a file.
+    """
+
+    kind: str
+    about: str
+    """The object of the event, such as a request's digest.
+
+    Together with ``kind`` and ``round``, this value identifies a notification, so that it is not sent twice.
+    """
+    round: str = ""
+    """Changing this value causes the notification to be sent again, as a reminder."""
+    at: datetime
+    """The earliest time at which to send the notification."""
+    to: frozenset[str]
+    subject: str
+    paragraphs: tuple[str, ...]
+    """The body text. A Slack message contains only the first paragraph."""
+    command: str = ""
+    """A suggested command, for the recipients who have an agent."""
+    phone_pages: Mapping[str, str] = field(default_factory=dict)
+    """Approval pages by recipient. A link to one gives access to findings, so shared channels get none."""
+
+
+class Message(Frozen):
+    """A notification that is addressed to specific recipients on one channel."""
+
+    id: str
+    """An identifier that stays the same across retries, so that a receiver can discard duplicates."""
+    organisation: str
+    release: str | None
+    notification: Notification
+    to: tuple[str, ...]
+    subject: str
+    command: str
+    link: str | None
+
+
+class Channel(Protocol):
+    """A way to deliver messages: an SMTP server, a Slack channel, or a webhook."""
+
+    @property
+    def is_personal(self) -> bool:
+        """Whether each message can be read only by its recipient."""
+
+    def reaches(self, name: str) -> bool:
+        """Return whether this channel can deliver messages to the named person."""
+
+    def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
+        """Divide recipients into groups, each of which receives a single message."""
+
+    def deliver(self, message: Message, *, at: datetime) -> None:
+        """Send a message and wait until the receiver accepts it. Raises ``DeliveryError`` on failure."""
+
+
+class DeliveryError(UserFacingError):
+    """A message was not delivered. The reason never quotes the receiver, which could echo a secret."""
+
+    def __init__(self, reason: str, *, is_down: bool = False) -> None:
+        next_step = "Delivery is retried for a week. Check the receiver and the [notifications] settings."
+        super().__init__("notification.not_taken", reason, next_step)
+        self.is_down = is_down
+        """Whether the whole channel is unavailable, so that messages to other people would also fail."""
+
+
+def members(state: LogState) -> frozenset[str]:
+    """Return the names of all people in the policy or the root of trust, excluding machine signers."""
+    return state.policy.persons | state.root.persons
+
+
+def everybody(state: LogState) -> frozenset[str]:
+    """Return the recipients of an organization-wide notification: all members and the audit recipient.
+
+    The audit recipient is the special name ``audit``, which receives notifications but is not a signer.
+    """
+    return members(state) | {AUDIT}
+
+
+def without_agent(state: LogState) -> frozenset[str]:
+    """Return the names of the signers who have only passkeys, and therefore cannot run commands."""
+    signers = state.policy.signers
+    return frozenset(signer.name for signer in signers if all(key.is_passkey for key in signer.keys))
+
+
+LAST_CALL: Final = timedelta(hours=2)
+MIN_REMINDER_GAP: Final = timedelta(hours=1)
+
+
+def find_calendar(state: LogState) -> BusinessCalendar | None:
+    """Return the organization's calendar. Without a readable calendar, notifications go out at any hour."""
+    return None if isinstance(state.settings, Unreadable) else state.settings.calendar
+
+
+def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime:
+    """Return ``at`` if it is within working hours, or else the start of the next working period."""
+    if calendar is None:
+        return at
+    zone = ZoneInfo(calendar.zone)
+    periods = working_periods(calendar, zone, at.astimezone(zone).date())
+    return next(max(starts, at) for starts, ends in periods if at < ends)
+
+
+def half_time(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> datetime:
+    """Return the midpoint between two times, postponed to working hours if there is a calendar."""
+    return in_working_time(start + (end - start) / 2, calendar)
+
+
+def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> list[datetime]:
+    """Return the reminder times for a deadline.
+
+    If there is a business calendar, every reminder is within working hours, including the last reminder.
+    """
+    last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
+    times = [start]
+    for instant in sorted((half_time(start, end, calendar), last)):
+        if times[-1] + MIN_REMINDER_GAP <= instant < end:
+            times.append(instant)
+    return times[1:]
+
+
+def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> datetime:
+    """Return the latest of the times that has passed, so that several missed reminders result in only one."""
+    return max([start, *(instant for instant in times if instant <= at)])
+
+
+def _last_call(start: datetime, end: datetime, calendar: BusinessCalendar) -> datetime:
+    zone, call = ZoneInfo(calendar.zone), start
+    for starts, ends in working_periods(calendar, zone, start.astimezone(zone).date()):
+        if starts + MIN_REMINDER_GAP > end:
+            break
+        call = max(starts, min(ends, end) - LAST_CALL)
+    return call

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads ``[notifications]`` in ``coordinator.toml``. Each subtable is a channel, and secrets are in files."""
+
+import re
+from collections.abc import Mapping
+from enum import StrEnum
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from quorumseal.channels.email_channel import ADDRESS, EmailChannel, SmtpSecurity
+from quorumseal.channels.notification import MAX_DELIVERY_SECONDS, Channel
+from quorumseal.channels.webhooks import SlackChannel, WebhookChannel, find_secrets
+from quorumseal.errors import FormatError
+from quorumseal.frozen import Frozen
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.system.files import read_bytes
+from quorumseal.system.http_client import HttpClient, HttpUrl, parse_http_url, tls_context
+
+ADD_ON: Final = "notifications"
+MAX_CHANNELS: Final = 16
+_MAX_SECRET_BYTES: Final = 4096
+_EMAIL_KEYS: Final = "server", "security", "sender", "user", "password_file"
+_SERVER: Final = re.compile(r"([A-Za-z0-9.-]{1,253}|\[[0-9a-f:.]+\]):([0-9]{1,5})")
+
+
+class ChannelKind(StrEnum):
+    """The values of a channel's ``kind`` setting."""
+
+    MAIL = "mail"
+    SLACK = "slack"
+    WEBHOOK = "webhook"
+
+
+class NotificationSettings(Frozen):
+    """The configured channels by name, and the URL of the dashboard for use in links."""
+
+    channels: Mapping[str, Channel]
+    dashboard: str | None = None
+
+    def find_page(self, release: str | None) -> str | None:
+        """Return the dashboard URL for ``PRODUCT@VERSION``, or None without a release or a dashboard."""
+        if release is None or self.dashboard is None:
+            return None
+        product, _, version = release.partition("@")
+        return f"{self.dashboard}/releases/{product}/{quote(version, safe='')}"
+
+
+def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
+    """Parse the ``[notifications]`` table. File names in the table are relative to ``directory``."""
+    names = [name for name in fields.names() if name != "dashboard" and isinstance(fields.value(name), dict)]
+    fields.require_known("dashboard", *names)
+    if not 1 <= len(names) <= MAX_CHANNELS:
+        raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
+    dashboard = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
+    if dashboard is not None:
+        _read_address(dashboard, fields.path("dashboard"))
+    channels = {name: _read_channel(fields.object(name), directory) for name in names}
+    return NotificationSettings(channels=channels, dashboard=dashboard)
+
+
+def _read_channel(fields: FieldReader, directory: Path) -> Channel:
+    fields.require_known("kind", "authorities", "to", "url", "url_file", "secret_file", *_EMAIL_KEYS)
+    kind = fields.choice("kind", ChannelKind)
+    try:
+        tls = tls_context(directory / fields.text("authorities")) if "authorities" in fields else None
+    except OSError:  # Omit the error's message, which can quote the file's contents.
+        raise fields.invalid_field("authorities", "a file that contains CA certificates") from None
+    client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls)
+    if kind is ChannelKind.MAIL:
+        return _read_mail(fields, directory, client)
+    only = frozenset(fields.texts("to")) if "to" in fields else None
+    if kind is ChannelKind.SLACK:
+        url = _read_address(_read_secret(fields, "url_file", directory), fields.path("url_file"))
+        return SlackChannel(address=url, only=only, client=client)
+    secrets = find_secrets(_read_secret(fields, "secret_file", directory))
+    if secrets is None:
+        raise fields.invalid_field(
+            "secret_file", "a file with one or two lines, each whsec_ followed by 24 to 64 bytes in base64"
+        )
+    url = _read_address(fields.text("url"), fields.path("url"))
+    return WebhookChannel(address=url, secrets=secrets, only=only, client=client)
+
+
+def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> EmailChannel:
+    server, security = _SERVER.fullmatch(fields.text("server")), fields.choice("security", SmtpSecurity)
+    if server is None or not 0 < int(server[2]) < 1 << 16:
+        raise fields.invalid_field("server", "HOST:PORT")
+    login = (
+        (fields.text("user"), _read_secret(fields, "password_file", directory)) if "user" in fields else None
+    )
+    if login and security is SmtpSecurity.PLAIN:
+        raise fields.invalid_field("security", "starttls or tls, because a password is configured")
+    if login and not "".join(login).isascii():
+        raise FormatError(f"{fields.path('user')} and its password must be ASCII")
+    people = fields.object("to")
+    return EmailChannel(
+        host=server[1].strip("[]"),
+        port=int(server[2]),
+        security=security,
+        sender=_read_mailbox(fields, "sender"),
+        login=login,
+        mailboxes={name: _read_mailbox(people, name) for name in people.names()},
+        client=client,
+    )
+
+
+def _read_mailbox(fields: FieldReader, name: str) -> str:
+    if not ADDRESS.fullmatch(text := fields.text(name)):
+        raise fields.invalid_field(name, "one email address, without a display name")
+    return text
+
+
+def _read_address(text: str, where: str) -> HttpUrl:
+    """Parse a URL. The error never quotes the URL, because a Slack webhook URL is a secret."""
+    try:
+        return parse_http_url(text)
+    except ValueError:
+        raise FormatError(f"{where} must be an http or https URL without a user name") from None
+
+
+def _read_secret(fields: FieldReader, name: str, directory: Path) -> str:
+    return read_bytes(str(directory / fields.text(name)), _MAX_SECRET_BYTES).decode(errors="replace").strip()

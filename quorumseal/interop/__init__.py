@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The formats of other tools and services.
+
+``openpgp`` and ``openssh`` write the keys and signatures that GPG and ``ssh-keygen`` verify. ``rfc3161``
+requests and verifies timestamps, with which an independent authority proves that a release existed by a
+certain time.
+
+``oidc_token`` verifies the OpenID Connect token with which a CI job requests a release. The coordinator
+checks the token and signs the request for the job. A compromised coordinator could invent such a request, so
+each approver's agent checks the token again, with ``job_request_checks``.
+"""

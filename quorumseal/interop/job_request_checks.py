@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The checks that an approver's agent runs on a request that the coordinator signed for a CI job.
+
+A compromised coordinator could sign any request in a job's name. The agent accepts a request only if the CI
+provider's token covers the release that the request describes.
+"""
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from quorumseal.errors import UserFacingError
+from quorumseal.interop.oidc_token import JobRequestParams, check_token, fetch_keys, find_job
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.severity import Severity
+from quorumseal.statements.notes import TOKEN_FILE, request_notes, require_readable
+from quorumseal.statements.policy_settings import PolicySettings
+
+
+def check_job(
+    request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, *, at: datetime
+) -> Finding:
+    """Verify the job's token against the request, and return a finding that says what the token proves.
+
+    The finding's only quote is ``commit HASH``. The agent compares the quoted Git commit with the build
+    provenance.
+
+    Args:
+        request: The release request that the coordinator signed for the job.
+        evidence: The content of the request's evidence files by name, including the token.
+        settings: The policy settings, which list the trusted jobs and the CI accounts of the signers.
+        at: The time when the log first recorded the request, even if the request was resumed later.
+
+    Raises:
+        UserFacingError: If the token does not cover the request, or the issuer's keys cannot be fetched.
+    """
+    job, notes = find_job(settings, request.product), require_readable(request_notes(request))
+    exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.supersedes
+    if request.signer != job.machine or exceeds_token:
+        raise _error("The request contains more than a CI job is allowed to request")
+    if TOKEN_FILE not in evidence:
+        raise _error("The job's token is missing")
+    # Otherwise, the coordinator could add a report to the request and show it to only some approvers.
+    if len(evidence) != len(notes.evidence):
+        raise _error("Evidence is missing, so the token cannot be compared with it")
+    params = JobRequestParams(
+        product=request.product,
+        version=request.version,
+        artifacts=request.artifacts,
+        evidence={name: digest_of(data) for name, data in evidence.items() if name != TOKEN_FILE},
+        download=notes.download,
+        ticket=notes.ticket,
+    )
+    push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, params, at=at)
+    # Without this check, the person who pushed could approve their own release.
+    if push.person != request.on_behalf_of:
+        raise _error(f"The token belongs to {push.person}, but the request names {request.on_behalf_of}")
+    # GitLab's token names the person who last ran the job, who may not be the person who pushed the tag.
+    verb = "pushed" if job.forge == "github" else "ran the job for"
+    says = f"{job.host} confirms: {push.person} {verb} v{request.version}, and the job requested these files"
+    return Finding(code="job", mark=Severity.PROVED, says=says, quotes=(f"commit {push.commit}",))
+
+
+def _error(reason: str) -> UserFacingError:
+    return UserFacingError("job.token", reason, "")

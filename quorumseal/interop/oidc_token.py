@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Verifies the OpenID Connect (OIDC) token with which a CI job requests a release.
+
+The coordinator and every approver's agent run these checks. The token's claims must name the repository,
+workflow, and tag that the policy allows. The token's audience (``aud``) claim must be a hash of the request,
+so a stolen token cannot be used to request other files.
+
+PyJWT verifies the signature. This module checks the claims itself, because a token must have been valid when
+the request was logged, which can be days before an approver sees it.
+"""
+
+import re
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Final, TypeAlias, cast
+
+from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
+from jwt import InvalidSignatureError, PyJWS, PyJWTError
+from jwt.algorithms import RSAAlgorithm
+from jwt.utils import base64url_decode
+
+from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.frozen import Frozen, field
+from quorumseal.kernel.documents import Subject
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.statements.policy_settings import PolicySettings, TrustedCiJob
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
+
+MAX_CLOCK_SKEW: Final = timedelta(minutes=2)
+MAX_KEYS_BYTES: Final = 256 << 10
+MAX_FETCH_SECONDS: Final = 10.0
+_TOKEN: Final = re.compile(rb"([\w-]{1,2000})\.([\w-]{1,12000})\.([\w-]{342,683})")
+"""Limits the size of a token's three parts. The signature must come from a key of 2,048 to 4,096 bits."""
+_JWS: Final = PyJWS(options={"verify_signature": True, "enforce_minimum_key_length": True})
+_CLAIMS: Final = {
+    "github": ("repository_id", "event_name", "ref", "workflow_ref", "actor_id"),
+    "gitlab": ("project_id", "pipeline_source", "ref_path", "ci_config_ref_uri", "user_id"),
+}
+"""Each CI provider's names for the claims about the repository, event, Git ref, workflow, and account."""
+IssuerKeys: TypeAlias = Mapping[str, RSAPublicKey]
+"""An issuer's public keys, indexed by key ID (``kid``)."""
+
+
+class JobRequestParams(Frozen):
+    """The parts of a release request that a CI job chooses. The coordinator fills in the rest."""
+
+    product: str
+    version: str
+    artifacts: tuple[Subject, ...]
+    evidence: Mapping[str, str] = field(default_factory=dict)
+    """The content digest of each evidence file by file name, excluding the token itself."""
+    download: str | None = None
+    ticket: str | None = None
+
+    @property
+    def audience(self) -> str:
+        """The ``aud`` claim that the token must have. This hash binds the token to these parameters."""
+        artifacts: JsonValue = {subject.name: subject.to_json() for subject in self.artifacts}
+        texts = [self.download or "", *filter(None, [self.ticket])]
+        data: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), *texts]
+        return f"quorumseal:ask-1:{digest_of(canonical_json(data))}"
+
+
+class VerifiedTagPush(Frozen):
+    """The result of verifying a token: the person who triggered the job, the Git commit, and the audience."""
+
+    person: str
+    commit: str
+    audience: str
+
+
+def find_job(settings: PolicySettings, product: str) -> TrustedCiJob:
+    """Return the CI job that the policy trusts to request a product.
+
+    An error is raised if the policy trusts no CI job for the product.
+    """
+    if (job := settings.job_of(product)) is None:
+        raise _error("product", f"The policy does not allow any job to request {product}")
+    return job
+
+
+def check_token(
+    token: bytes, keys: IssuerKeys, settings: PolicySettings, params: JobRequestParams, *, at: datetime
+) -> VerifiedTagPush:
+    """Verify a token, and check that it was issued for exactly this request.
+
+    Args:
+        token: The job's JSON Web Token.
+        keys: The public keys of the issuer that the policy settings name for the product.
+        settings: The policy settings, which list the trusted jobs and the CI accounts of the signers.
+        params: The request parameters that the token's audience must match.
+        at: The time when the request is or was logged.
+
+    Raises:
+        UserFacingError: With the code ``job.token``, if any check fails.
+    """
+    push = open_token(token, keys, settings, params.product, params.version, at=at)
+    if push.audience != params.audience:
+        raise _error("aud", "The token was issued for other files, evidence, or URLs")
+    return push
+
+
+def open_token(
+    token: bytes, keys: IssuerKeys, settings: PolicySettings, product: str, version: str, *, at: datetime
+) -> VerifiedTagPush:
+    """Verify a token as ``check_token`` does, except for its audience.
+
+    The coordinator calls this function first, so that it never parses an unauthenticated caller's request.
+    """
+    job = find_job(settings, product)
+    repository, event, ref, workflow, account = _CLAIMS[job.forge]
+    tag = f"refs/tags/v{version}"
+    directory = f"{job.repository}/" if job.forge == "gitlab" else job.repository.partition("/")[2]
+    expected_claims = (
+        ("iss", job.issuer, "is from a different issuer than the one in the policy"),
+        (repository, job.repository_id, "is from a different repository than the one in the policy"),
+        (event, "push", "is from a job that was not triggered by a push"),
+        (ref, tag, f"is not for the tag v{version}"),
+        (workflow, f"{directory}/{job.workflow}@{tag}", f"is from a workflow other than {job.workflow}"),
+    )
+    try:
+        claims = _open_claims(token, keys)
+        for name, value, problem in expected_claims:
+            if claims.value(name) != value:
+                raise _error(name, f"The token {problem}")
+        start = max(claims.integer("iat"), claims.integer("nbf") if "nbf" in claims else 0)
+        skew = MAX_CLOCK_SKEW.total_seconds()
+        if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
+            raise _error("exp", "The token was not valid at the time of the request", "Run the job again.")
+        number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
+    except (FormatError, PyJWTError, ValueError):
+        raise _error("form", f"This is not a valid job token from {job.host}") from None
+    if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
+        raise _error("form", "The token has an invalid account ID or commit hash")
+    for ci_account in settings.accounts or ():
+        if (ci_account.host, ci_account.number) == (job.host, number):
+            return VerifiedTagPush(person=ci_account.name, commit=commit, audience=audience)
+    reason = f"The token is for account {number} at {job.host}, which is not listed in the policy"
+    raise _error(account, reason)
+
+
+def fetch_keys(issuer: str) -> IssuerKeys:
+    """Download an issuer's RSA public keys using OpenID Connect discovery.
+
+    The issuer's URL must come from the policy, and every request stays on that server. Neither a token nor
+    the coordinator can therefore substitute an attacker's keys.
+
+    Raises:
+        UserFacingError: With the code ``job.issuer``, if the keys cannot be downloaded or parsed.
+    """
+
+    def stay_at_issuer(address: str, _: str | None) -> None:
+        if address.split("/")[:3] != issuer.split("/")[:3]:
+            raise HttpRequestError("the issuer points to another server")
+
+    def fetch(address: str) -> FieldReader:
+        limits = FetchLimits(max_bytes=MAX_KEYS_BYTES, seconds=MAX_FETCH_SECONDS, check=stay_at_issuer)
+        return FieldReader(read_json(b"".join(chunk.data for chunk in fetch_chunks(address, limits))))
+
+    try:
+        listed = fetch(fetch(f"{issuer}/.well-known/openid-configuration").text("jwks_uri")).objects("keys")
+        return {fields.text("kid"): _read_key(fields) for fields in listed if fields.text("kty") == "RSA"}
+    except (HttpRequestError, FormatError, PyJWTError, ValueError) as error:
+        cause = error if isinstance(error, HttpRequestError) else "the response is not a list of keys"
+        reason = f"The keys of {issuer} cannot be fetched: {cause}"
+        raise UserFacingError("job.issuer", reason, "Try again when the issuer is reachable.") from None
+
+
+def _read_key(key: FieldReader) -> RSAPublicKey:
+    """Parse a JSON Web Key. PyJWT sees only the public fields, so the result is always a public key."""
+    return cast(RSAPublicKey, RSAAlgorithm.from_jwk({name: key.text(name) for name in ("kty", "e", "n")}))
+
+
+def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
+    """Verify a token's signature, and only then parse its claims.
+
+    The algorithm is fixed to prevent algorithm confusion, and the ``jwk`` and ``jku`` headers are ignored,
+    so a token can only select one of the issuer's keys. The header and the claims go through our strict JSON
+    parser, because PyJWT accepts duplicate keys.
+    """
+    if not (parts := _TOKEN.fullmatch(token)):
+        raise FormatError("expected three parts")
+    header = FieldReader(read_json(base64url_decode(parts[1])))
+    header.require_constant("alg", "RS256")
+    if "crit" in header:
+        raise FormatError("the crit header is not supported")
+    if (key := keys.get(header.text("kid"))) is None:
+        raise _error(
+            "kid", "The issuer does not list, or no longer lists, the token's key", "Run the job again."
+        )
+    try:
+        payload = _JWS.decode(token, key, algorithms=["RS256"])
+    except InvalidSignatureError:
+        raise _error("signature", "The issuer did not sign the token") from None
+    return FieldReader(read_json(payload))
+
+
+def _error(
+    cause: str, reason: str, next_step: str = 'To see what the policy allows, run "quorumseal policy show".'
+) -> Exception:
+    """Return a ``job.token`` error. If the coordinator raises it, the job receives only the ``cause``."""
+    return UserFacingError("job.token", reason, next_step, facts={"cause": cause})

@@ -1,0 +1,469 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The messages that explain error codes to the members of an organization.
+
+The rules and the coordinator report an error only as a code and some facts. This module turns the code and
+facts into a reason, a next step, and often a command to paste. Because the wording always comes from the
+computer that displays it, a malicious coordinator cannot put its own instructions on a signer's screen.
+
+``quorumseal.verification.error_messages`` has separate messages for people who only verify releases.
+"""
+
+import re
+from typing import Final
+
+from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
+from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.messages.status_size import RENEW_HINT, RETIRE_COMMAND, RETIRE_HINT
+from quorumseal.policy.report_types import PolicyError
+from quorumseal.terminal.error_screen import fact_text, fill_row
+
+_SHOW: Final = ("To see its status, run:", "show {release}")
+_LIST: Final = ("To list the open requests, run:", "list")
+_POLICY: Final = ("To see the current signers and rules, run:", "policy show")
+_DOCTOR: Final = ("To diagnose the problem, run:", "doctor")
+_CLOCK: Final = ("To check the clocks of this computer and the coordinator, run:", "doctor")
+_RENAME: Final = ("Rename the file, and request the release again.",)
+_REDRAFT: Final = ("To propose the change again, run:", "policy edit")
+_CORRECT: Final = ("To correct the policy and propose it again, run:", "policy edit")
+_REPORT: Final = (
+    "Notify the operator and your auditor. To save the log as evidence, run:",
+    "fetch --log log.transfer",
+)
+_LATER: Final = ("Try again shortly. If the problem persists, notify the coordinator's operator.",)
+_IMPOSTOR: Final = (
+    "Nothing was sent. Contact the operator through a channel that does not use this network.",
+)
+_UPGRADE: Final = ("Ask the operator whether the coordinator runs the same version of Quorumseal as you do.",)
+_UPGRADE_COORDINATOR: Final = ("Ask the operator to upgrade Quorumseal, and then run the command again.",)
+_REVIEW_AGAIN: Final = ("Review the request again, and approve it without --reapprove.",)
+_TARGETS: Final = (
+    "Add the file, or make the version match the file names. To see the targets, run:",
+    "policy show",
+)
+_INVITE: Final = ("Ask the operator for a new invitation.",)
+_JOB: Final = ("To see which CI jobs the policy allows, a member can run:", "policy show")
+_WITNESS: Final = ("Ask a witness to run:", "agent run --once")
+_REQUEST_AGAIN: Final = ("A new request is required. For details, run:", "show {release}")
+_WITHOUT_STORAGE: Final = ("Notify the operator, or add --no-upload and share the files in another way.",)
+_RETIRE: Final = (RETIRE_HINT, RETIRE_COMMAND)
+
+# Each row has an error code, a reason, a next step, and optionally a command. Placeholders refer to the
+# error's facts. The first row for a code whose placeholders can all be filled is used. A row whose code is
+# followed by a space and a cause takes precedence if the error has that value in its "cause" fact.
+# fmt: off
+EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
+    # Signed content from a newer version.
+    ("policy.unreadable", "The policy has settings that this version of Quorumseal cannot read ({detail})",
+     "Upgrade Quorumseal on this computer. Until then, you can still reject, block, and hold."),
+    ("policy.unreadable", "The coordinator cannot read some of the policy's settings", *_UPGRADE_COORDINATOR),
+    ("statement.unreadable", "The request has notes that this version of Quorumseal cannot read ({detail})",
+     "Upgrade Quorumseal on this computer. Until then, you can still reject the request."),
+    ("statement.unreadable", "The coordinator cannot read the notes of the statement or its request",
+     *_UPGRADE_COORDINATOR),
+    ("proposal.unreadable", "The proposal has settings that this version of Quorumseal cannot read",
+     "Upgrade Quorumseal on the coordinator and on every signer's computer, and then try again."),
+
+    # Any signed statement, such as a request or an approval.
+    ("key.unlisted", "The policy does not list this key for {signer}", *_POLICY),
+    ("key.blocked", "This key is blocked",
+     "Use a spare key, or get a new invitation. If the key was not stolen, administrators can unblock it."),
+    ("statement.policy", "The policy changed after this statement was prepared", "Run the command again."),
+    ("statement.time", "The statement is dated {dated}, but the log's time is {now}", *_CLOCK),
+    ("statement.time", "The statement is dated in the future", *_CLOCK),
+    ("statement.too_large", "The statement is larger than {limit} bytes", "Specify fewer files or checks."),
+    ("statement.too_large", "The statement is too large", "Specify fewer files or checks."),
+    ("statement.repeated", "The log already contains this statement", *_LIST),
+    ("statement.passkey", "A passkey cannot sign this kind of statement",
+     "Use a signing key on your computer."),
+    ("statement.signature", "The statement is not signed by a key that the policy lists for its signer",
+     *_DOCTOR),
+    ("statement.subjects", "The statement refers to different files than its request does", *_DOCTOR),
+    ("attachment.unnamed", "An attachment was sent with a statement that does not refer to it", *_DOCTOR),
+    ("attachment.too_large", "Evidence is limited to 16 MiB in total, and a text to 256 KiB",
+     "Attach less data."),
+
+    # Requests.
+    ("request.no_rule", "Cannot make the request because the policy has no {action} rule for {product}",
+     ('Check the product name. If the product is new, ask a policy administrator to add it with "quorumseal '
+     'policy edit". To see the current products and rules, run:'),
+     "policy show"),
+    ("request.no_rule", "The policy has no rule for this kind of request for {product}", *_POLICY),
+    ("request.not_allowed", "{signer} cannot make a {action} request for {product} without the role {roles}",
+     *_POLICY),
+    ("request.not_allowed", "The policy does not allow you to make this request", *_POLICY),
+    ("request.waiver", "The policy does not allow waiving the check {checks}", *_POLICY),
+    ("request.invalid",
+     "Only a machine signer can use --for, which must name a person. It cannot use --waive or --lift",
+     "If you are a machine signer, add --for NAME. If you are a person, omit --for."),
+    ("request.unreachable", "Too few eligible approvers remain for the role {roles}",
+     "Have someone else make the request, or change the policy. To see the rules, run:", "policy show"),
+    ("request.expired", "This request expired on {expired}", "Make a new request with a later deadline."),
+    ("request.expired", "This request has expired", "Make a new request with a later deadline."),
+    ("request.deadline", "The deadline is later than the request's expiry", "Choose an earlier --deadline."),
+    ("request.target_files",
+     "The target {target} needs a file that matches {pattern}, but the release has none", *_TARGETS),
+    ("request.target_files",
+     "The target {target} needs an image from {staging}, but the release has none",
+     "Push the image to that repository, and add it to the request with --image."),
+    ("request.target_files", "The release lacks a file that one of its targets needs", *_TARGETS),
+    ("request.working_time",
+     "The policy's calendar has too few business hours within a year for that deadline",
+     "Choose a shorter --deadline, or specify it in calendar time, such as 3d."),
+    ("request.evidence", "The request has too many evidence files",
+     "Attach fewer files, or a single archive."),
+    ("request.too_large", "{release} has too many files for the number of approvals that it requires",
+     "Release an archive or a checksum file instead."),
+    ("request.no_room", "The status file is too large to accept another {action} request", *_RETIRE),
+    ("request.no_room", "The status file is too large to accept this request", *_RETIRE),
+    ("request.revocation_quota", "The active policy's quota for revocations is used up", RENEW_HINT,
+     "policy edit --renew"),
+    ("request.name_character", "{name} contains {character}, which is unsafe in a shell or on a screen",
+     *_RENAME),
+    ("request.name_character", "{name} contains a character that is unsafe in a shell or on a screen",
+     *_RENAME),
+    ("request.name_ends",
+     "{name} starts with a dot, dash, or space, ends with a dot or space, or has two spaces in a row",
+     *_RENAME),
+    ("request.name_portable", "{name} cannot be used on every operating system", *_RENAME),
+    ("request.name_twice", "{name} matches the name of another file or directory if case is ignored",
+     *_RENAME),
+    ("request.open_exists", "You already have an open request for {release}",
+     "To replace that request, add --supersede. To see its status, run:", "show {release}"),
+    ("request.supersedes", "You can supersede only your own request for {release}", *_SHOW),
+    ("request.too_many", "You have too many open requests",
+     "Cancel some requests, or wait until they are decided. To list them, run:", "list"),
+    ("request.too_often", "Too many of your requests ended without approval in the last 24 hours",
+     "Try again after {earliest}, or have a colleague make the request."),
+    ("request.too_often", "Too many of your requests ended without approval in the last 24 hours",
+     "Have a colleague make the request."),
+    ("request.no_witness", "Too many approved releases are waiting for a witness to cosign the log",
+     *_WITNESS),
+
+    # Versions.
+    ("request.already_approved", "{release} is already approved", *_SHOW),
+    ("request.other_bytes", "{release} was already approved with different files",
+     "Release the new files under a different version."),
+    ("request.earlier_log", "{release} was already released in an earlier log, which could not be read",
+     "Release new files under a different version."),
+    ("request.version_case", "This version differs from {release} only in letter case",
+     "Use the existing spelling, or choose a different version."),
+    ("request.already_revoked", "{release} is already revoked", *_SHOW),
+    ("request.foreign_bytes", "The request lists files that are not part of {release}", *_SHOW),
+    ("request.lifts", "The request tries to lift something that is not a revocation or hold of its product",
+     *_SHOW),
+    ("release.unknown", "{release} was never released", "To list the releases, run:", "list"),
+    ("release.revoked",
+     "The request has the same version as, or shares a file with, {release}, which is revoked",
+     "Release a new version with different files. If the revocation was a mistake, add --lift."),
+    ("release.held",
+     "The request has the same version as, or shares a file with, {release}, which is on hold",
+     "If the concern is resolved, add --lift to the request. To see the reason for the hold, run:",
+     "show {release}"),
+    ("release.unwitnessed", "No witness has cosigned the approval of {release} yet", *_WITNESS),
+    ("hold.repeated", "You have reached the limit on how often one person can put {release} on hold",
+     'Have a colleague request the hold, or revoke the release permanently with "quorumseal revoke".'),
+    ("break_glass.quota", "{product} has reached the policy's quarterly limit of break-glass releases",
+     'Request a regular release with "quorumseal request".'),
+    ("break_glass.report_due", "The incident report for the break-glass release {release} is overdue",
+     "To submit the report first, run:", "report {release} --reason TEXT"),
+
+    # Approvals, rejections, extensions, reminders, incident reports, and key blocks.
+    ("ceremony.unknown", "The log does not contain this request", *_LIST),
+    ("ceremony.committed", "{release} already has all required approvals", *_SHOW),
+    ("ceremony.vetoed", "The request for {release} was rejected", *_SHOW),
+    ("ceremony.cancelled", "The request for {release} was canceled", *_SHOW),
+    ("ceremony.expired", "The deadline for {release} has passed", *_REQUEST_AGAIN),
+    ("ceremony.superseded", "This request for {release} was superseded by another request", *_SHOW),
+    ("ceremony.void", "The request for {release} ended because a key was blocked or the policy changed",
+     *_REQUEST_AGAIN),
+    ("ceremony.no_room", "The request for {release} ended because the status file is full", *_RETIRE),
+    ("decision.no_room", "The bundle of {release} would become too large with another decision",
+     "A veto is still possible, and the requester can cancel the request. For details, run:",
+     "show {release}"),
+    ("ceremony.full", "{release} already has enough approvals for your role", *_SHOW),
+    ("decision.requester", "{signer} requested {release}, and therefore cannot approve it",
+     "To see who can approve it, run:", "show {release}"),
+    ("decision.no_role", "{signer} has no role that can approve or reject {release}",
+     "To see who has such a role, run:", "show {release}"),
+    ("decision.checks", "Your approval of {release} requires the check {checks}",
+     "Perform that check, and then confirm it with --check."),
+    ("decision.renewal rejected", "The request was rejected or canceled", *_REVIEW_AGAIN),
+    ("decision.renewal request", "The request is not an unchanged continuation of the one that was approved",
+     *_REVIEW_AGAIN),
+    ("decision.renewal source", "The new policy specifies a different source repository", *_REVIEW_AGAIN),
+    ("decision.renewal targets", "The new policy changes where the release is published", *_REVIEW_AGAIN),
+    ("decision.renewal baseline",
+     "A release that the request may have been compared with is revoked, on hold, or invalid",
+     *_REVIEW_AGAIN),
+    ("decision.renewal key", "This key did not approve the interrupted request", *_REVIEW_AGAIN),
+    ("decision.renewal", "The approval does not match the earlier approval that it renews", *_REVIEW_AGAIN),
+    ("decision.repeated", "You have already approved {release}", *_SHOW),
+    ("decision.final", "You have already rejected {release}, and a rejection cannot be changed", *_SHOW),
+    ("extension.not_allowed", "Only the requester of {release} can extend its deadline", *_SHOW),
+    ("extension.too_many",
+     "The deadline for {release} has already been extended as often as the policy allows",
+     "Make a new request with --supersede."),
+    ("extension.deadline", "The new deadline must be after {earliest}, and no later than {latest}",
+     "Choose a different --deadline, or make a new request with --supersede."),
+    ("extension.deadline", "The new deadline must be between the current deadline and the request's expiry",
+     *_SHOW),
+    ("reminder.too_soon", "The approvers were already reminded about {release} within the last hour", *_SHOW),
+    ("reminder.too_many", "You have reached the limit of reminders for {release}",
+     "Contact the approvers directly. To see who has not responded, run:", "show {release}"),
+    ("report.needless", "{release} is not an approved break-glass release, so it needs no incident report",
+     *_SHOW),
+    ("report.not_allowed", "A machine signer cannot submit the incident report for {release}",
+     "Have a person submit the report."),
+    ("report.too_many", "You have reached the limit of incident reports per person for {release}", *_SHOW),
+
+    # Delivery by a publisher.
+    ("delivery.deadline", "The publisher cannot deliver {release} after {latest}, 30 days after its request",
+     "Choose an earlier deadline."),
+    ("delivery.deadline", "A publisher delivers a release only within 30 days after its request",
+     "Choose an earlier deadline."),
+    ("delivery.unapproved", "{release} has not been approved, so it cannot be delivered", *_SHOW),
+    ("delivery.no_publisher", "The policy has no target with a publisher for {product}", *_POLICY),
+    ("receipt.not_allowed", "The policy does not name this signer as the target's publisher", *_POLICY),
+    ("receipt.too_many", "There have been too many attempts to deliver {release}", "Release a new version."),
+    ("publish.not_allowed", "Only a person whose role can approve {release} can publish it", *_POLICY),
+    ("publish.too_old", "{release} was requested more than 30 days ago, so it can no longer be delivered",
+     "Release a new version."),
+    ("publish.too_many", "You have reached the limit of publish commands per person for {release}",
+     "Ask another approver to run the command."),
+    ("confirmation.needless", "The log is not waiting for a confirmation from {signer}", *_POLICY),
+    ("confirmation.mismatch", "The confirmation does not match the current state of the log", *_LATER),
+    ("block.keys", "The policy does not list these keys for {owner}", *_POLICY),
+    ("block.not_allowed", "A machine signer can block only its own keys", "Ask two people to run:",
+     "key block {owner}"),
+    ("block.repeated", "You have already requested a block of these keys of {owner}",
+     "If the keys are not blocked yet, ask a colleague to run:", "key block {owner}"),
+
+    # Policies.
+    ("enrollment.signature", "The enrollment is not signed by all of the keys that it lists",
+     "Run the command again."),
+    ("enrollment.agent_key", "The agent key must be an Ed25519 key that differs from the signing key",
+     *_DOCTOR),
+    ("proposal.stale", "The policy has changed since this proposal was drafted", *_REDRAFT),
+    ("proposal.seen", "This proposal does not match the releases that are now in the log", *_REDRAFT),
+    ("proposal.inherited",
+     "The proposed new log would lose releases or revocations that the current log contains",
+     "The operator must restore from the longest copy of the log. To export your copy, run:",
+     "fetch --log log.transfer"),
+    ("proposal.expired", "The proposed policy has already expired", *_REDRAFT),
+    ("proposal.too_large", "The proposed policy is too large", *_CORRECT),
+    ("proposal.no_room", "The proposed policy would make the status file too large", *_RETIRE),
+    ("proposal.members", "A policy can have at most 64 administrators", *_CORRECT),
+    ("proposal.seats", "The rules of a policy can require at most 500 approvals in total", *_CORRECT),
+    ("proposal.organisation", "A proposal cannot change the name of the organization", *_CORRECT),
+    ("proposal.root", "Too few of the proposed administrators have a key, so they could never sign a policy",
+     *_CORRECT),
+    ("proposal.agents", "The proposal lists an agent key twice, as a signing key, or as a revoked key",
+     *_CORRECT),
+    ("proposal.blocks", "The proposal omits a blocked key, or lists a key that it cannot block",
+     "Whoever proposed the new log must propose it again. If the operator needs your copy of the log, run:",
+     "fetch --log log.transfer"),
+    ("proposal.unblocks", "The proposal unblocks a key that is not blocked", *_REDRAFT),
+    ("proposal.witnesses", "The proposal has too few witnesses, or lists a key that cannot sign the log",
+     *_CORRECT),
+    ("proposal.unsigned", "The proposal still needs to be signed by {signers}", "Ask them to run:",
+     "policy sign"),
+    ("policy.expired", "The policy has expired, so nothing can be released",
+     "To renew the policy, an administrator must run:", "policy edit --renew"),
+    ("policy.invalid", "The policy lists a name, key, or rule twice, or allows one person to act alone",
+     *_CORRECT),
+    ("policy.unknown", "The log does not contain this policy", *_DOCTOR),
+    ("root.not_pinned", "The log does not lead to the root of trust that your trust file specifies",
+     *_REPORT),
+    ("root.chain", "The roots of trust and the policy do not form a valid chain", *_REPORT),
+    ("root.quorum", "Too few policy administrators have signed the policy", *_REPORT),
+
+    # CI jobs and add-ons.
+    ("job.closed", "Requests from CI jobs are not enabled", "Ask the operator to set job_key under [ci]."),
+    ("job.issuer", "The public keys of your CI provider could not be fetched",
+     "Run the job again in a minute."),
+    ("job.token product", "The policy does not allow any CI job to request this product", *_JOB),
+    ("job.token aud", "The job's token was issued for other files",
+     "Use the same arguments for --print-audience and --as-job."),
+    ("job.token exp", "The job's token has expired, or a clock is wrong", "Run the job again."),
+    ("job.token", "The token's {cause} claim does not match what the policy allows for this release", *_JOB),
+    ("job.token", "The token does not identify a CI job that is allowed to request this release", *_JOB),
+    ("job.used", "This token was already used to request {release}, and that request has ended",
+     "Run the job again."),
+    ("add_on.unknown", "The coordinator does not run this add-on", "Ask the operator to enable the add-on."),
+    ("add_on.holders", "Not all key share holders participated",
+     'Ask every holder to keep "quorumseal agent run" running, and try again.'),
+    ("shares.refused", "The threshold key failed a check: {detail}", *_REPORT),
+
+    # Artifact storage.
+    ("storage.not_allowed", "Only signers can download files, and only the requester can upload them",
+     *_POLICY),
+    ("storage.unnamed", "The request does not list this file", *_LIST),
+    ("storage.ended", "The request has ended without approval", *_LIST),
+    ("storage.expired", "This release is too old for its files to be stored", *_WITHOUT_STORAGE),
+    ("storage.file_size", "A file is larger than 4 GiB", *_WITHOUT_STORAGE),
+    ("storage.release_size", "The release exceeds the storage limit", *_WITHOUT_STORAGE),
+    ("storage.quota", "Your unapproved files exceed your storage quota",
+     "Cancel the requests that you no longer need, or add --no-upload. To list them, run:", "list"),
+    ("storage.full", "The coordinator is low on disk space", *_WITHOUT_STORAGE),
+    ("storage.failed", "The coordinator cannot use its artifact storage", "Notify the operator."),
+    ("storage.wrong_upload", "The uploaded file does not match its hash in the request",
+     "Make sure that nothing modifies the file while it is being uploaded."),
+    ("storage.missing", "The coordinator does not have the file",
+     "Wait until the upload is complete, or ask the requester for the file."),
+    ("storage.damaged", "The coordinator sent a file that does not match its hash",
+     "Notify the operator, and ask the requester to upload the file again."),
+    ("storage.no_space", "The download cannot be saved on this computer",
+     "Free up disk space, and try again. Downloads leave at least 1 GiB free."),
+    ("storage.cache_full", "The download cache is full",
+     "Specify your own copies of the files, or make room."),
+
+    # The log.
+    ("log.empty", "The organization has not been created yet", "All initial signers must join first."),
+    ("coordinator.not_founded", "The organization has not been created yet",
+     "All initial signers must join first."),
+    ("status.too_large", "The status file is not published, because verifiers could not read it", *_RETIRE),
+    ("log.origin", "An earlier log had the same name", "Ask the operator to start the new log again."),
+    ("log.time", "The log contains an entry that is dated in the future or before the previous entry",
+     *_CLOCK),
+    ("log.policy", "The log contains an entry under a policy that was not active", *_REPORT),
+    ("log.outcomes", "The log contains a policy that would lose releases or revocations", *_REPORT),
+    ("log.blocks", "A new log omits a key block that the previous log contains", *_REPORT),
+    ("log.status", "The log contains an incorrect summary of its releases and revocations", *_REPORT),
+    ("log.ceremony", "The log opens a request twice, or continues a request that has ended", *_REPORT),
+    ("log.proof", "The log's signature or a witness's cosignature does not match the log", *_DOCTOR),
+    ("ceremony.chain", "The log entries of a request are out of order, or belong to another request",
+     *_REPORT),
+    ("quorum.short", "The log marks a request as approved, but it lacks approvals for the role {roles}",
+     *_REPORT),
+    ("note.misplaced", "The log contains a note entry in a position where it is not valid", *_REPORT),
+    ("cosignature.unlisted", "The policy does not list this agent as a witness", *_POLICY),
+    ("cosignature.time", "This computer's clock is ahead of the coordinator's clock", *_CLOCK),
+    ("cosignature.needless", "No log entries are waiting for this witness's cosignature", *_LIST),
+    ("format.unknown", "The data is not in Quorumseal format 1, or requires a newer version", *_DOCTOR),
+    ("format.malformed", "The data is malformed ({detail})", "Correct the data, or get a new copy."),
+    ("format.malformed", "The data does not conform to Quorumseal format 1", *_DOCTOR),
+    ("key.malformed", "This key is malformed or of an unsupported type", "Use an Ed25519 or a P-256 key."),
+    ("signature.bad", "A signature is invalid", *_DOCTOR),
+
+    # The connection to the coordinator.
+    ("coordinator.unreachable closed", "No coordinator is responding at {address}", *_LATER),
+    ("coordinator.unreachable name", "The coordinator's address, {address}, cannot be resolved",
+     "Check the address and your network connection, and try again."),
+    ("coordinator.unreachable slow", "The coordinator at {address} did not respond in time", *_LATER),
+    ("coordinator.unreachable certificate",
+     "The server at {address} did not present your coordinator's certificate", *_IMPOSTOR),
+    ("coordinator.unreachable coordinator.standby", "The coordinator at {address} is a standby", *_LATER),
+    ("coordinator.unreachable coordinator.busy", "The coordinator is too busy", *_LATER),
+    ("coordinator.unreachable coordinator.read_only",
+     "The coordinator is read-only because its clock may be wrong", *_CLOCK),
+    ("coordinator.unreachable coordinator.cannot_write", "The coordinator cannot use its database", *_LATER),
+    ("coordinator.unreachable coordinator.storage", "The coordinator cannot use its database", *_LATER),
+    ("coordinator.unreachable coordinator.log_key",
+     "The coordinator is read-only because it does not have the log's key",
+     "Notify the operator. If a new log is proposed, the policy administrators must run:", "policy sign"),
+    ("coordinator.unreachable log.rewound",
+     "The coordinator is read-only because it has lost the end of its log",
+     "The operator needs the longest copy of the log. To export your copy, run:", "fetch --log log.transfer"),
+    ("coordinator.unreachable log.restored", "The coordinator was restored, and is waiting for its witnesses",
+     "Each witness must run a command that contacts the coordinator, such as:", "list"),
+    ("coordinator.unreachable", "The coordinator at {address} cannot be reached", *_LATER),
+    ("coordinator.unreachable", "The coordinator cannot be reached", *_LATER),
+    ("coordinator.other_certificate",
+     "The server at {address} presented a different certificate than expected", *_IMPOSTOR),
+    ("coordinator.answer", "The coordinator's response cannot be read", *_UPGRADE),
+    ("coordinator.refused", "The coordinator refused the operation with the error code {said}", *_DOCTOR),
+    ("coordinator.refused", "The coordinator refused the operation without giving a reason", *_DOCTOR),
+    ("coordinator.defect", "The coordinator encountered an internal error", "Notify the operator."),
+    ("address.malformed", "The coordinator's address is invalid",
+     "Use HOST:PORT, and separate multiple addresses with commas."),
+    ("certificate.malformed", "The coordinator's certificate cannot be read", *_DOCTOR),
+    ("caller.unknown", "Your agent key or invitation is not recognized", *_INVITE),
+    ("caller.clock", "Your clock differs too much from the coordinator's, which shows {at}", *_CLOCK),
+    ("caller.clock", "Your clock differs too much from the coordinator's", *_CLOCK),
+    ("caller.not_allowed", "An invitation can be used only to join", "To finish joining, run:", "join"),
+    # This message shows no facts, because a malicious coordinator could use them to name its own package.
+    # It has no command either, because one that installs "." could run a release that is under review.
+    ("caller.version", "The coordinator no longer supports this version of Quorumseal",
+     "Install the latest version from the same source as this one."),
+    ("caller.token", "The authentication token is missing or malformed", *_UPGRADE),
+    ("message.malformed", "The message that was sent has an invalid {field}", *_UPGRADE),
+    ("message.malformed", "The message that was sent is malformed", *_UPGRADE),
+    ("message.unknown_field", "The coordinator runs an older version than this program",
+     *_UPGRADE_COORDINATOR),
+    ("limit.size", "A message exceeds the size limit",
+     "Attach less data. If that does not help, notify the operator."),
+    ("attachment.missing", "A reason, finding, or evidence file that the statement refers to was not sent",
+     "Run the command that signed the statement again."),
+    ("attachment.quota", "{signer} has reached the daily limit for attachments",
+     "Attach less data, or try again tomorrow."),
+    ("bundle.missing", "There is no bundle until a witness has cosigned the release's approval", *_WITNESS),
+    ("status.missing", "There is no status file until a witness has cosigned the log", *_WITNESS),
+
+    # Joining.
+    ("invitation.malformed", "The invitation is incomplete or malformed",
+     "Copy the entire line, and try again."),
+    ("invitation.unknown", "This invitation is unknown, or expired long ago", *_INVITE),
+    ("invitation.expired", "This invitation has expired", *_INVITE),
+    ("invitation.withdrawn", "This invitation was withdrawn or replaced", *_INVITE),
+    ("invitation.used", "This invitation was already used",
+     "If you did not use it, notify the operator now. A new invitation cancels the access that it gave."),
+    ("enrollment.voucher",
+     "The new keys are not authorized by an invitation or by a listed key of this signer", *_INVITE),
+    ("enrollment.keys", "A signer must join with a signing key, and an auditor must join without one",
+     *_INVITE),
+    ("key.taken", "This key belongs to someone else, is used for another purpose, or is revoked",
+     "Run the command again with a different --key."),
+    ("proposal.not_signed", "No policy administrator has signed this proposal",
+     "Ask an administrator to run:", "policy sign"),
+    ("proposal.log_key", "The coordinator does not have the log key that the proposal specifies",
+     'To change the log key, the operator must run "quorumseal coordinator rotate-key".'),
+)
+# fmt: on
+
+_DEFAULT_FACTS: Final = {
+    "release": "this release",
+    "product": "this product",
+    "signer": "this signer",
+    "signers": "some signers",
+    "owner": "this signer",
+    "roles": "in question",
+    "checks": "in question",
+    "name": "A file name",
+}
+"""The text that replaces a missing fact in a message, because a coordinator may omit any fact."""
+_PLACEHOLDERS: Final = {"release": "PRODUCT@VERSION", "owner": "NAME"}
+"""The text that replaces a missing or unsafe fact in a suggested command."""
+_UNKNOWN: Final = ("The operation failed with an error that this version cannot explain", *_DOCTOR)
+_SAFE_ARGUMENT: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+@-]{0,128}")
+"""Matches facts that cannot inject an option or shell syntax into a command that the user will paste."""
+
+
+def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingError:
+    """Convert an error code and its facts into an error with a reason and a next step.
+
+    Args:
+        error: The error to explain. A ``UserFacingError`` is returned unchanged.
+        option: Text to append to the suggested command, such as `` --home DIR`` with its leading space.
+    """
+    if isinstance(error, UserFacingError):
+        return error
+    if isinstance(error, PolicyError):
+        return explain_policy_error(error, option)
+    code, facts = error.code, error.facts
+    texts = _DEFAULT_FACTS | {name: _number_or_text(name, fact) for name, fact in facts.items()}
+    with_cause = f"{code} {facts.get('cause')}"
+    row = with_cause if fill_row(EXPLANATIONS, with_cause, texts) else code
+    reason, next_step, *_ = fill_row(EXPLANATIONS, row, texts) or _UNKNOWN
+    # A coordinator's claim, such as "You have already approved", must not look like a locally verified fact.
+    if isinstance(error, CoordinatorError) and not reason.startswith("The coordinator"):
+        reason = f"The coordinator refused: {reason}"
+    safe_facts = {
+        name: text for name, text in facts.items() if isinstance(text, str) and _SAFE_ARGUMENT.fullmatch(text)
+    }
+    _, _, *arguments = fill_row(EXPLANATIONS, row, texts | _PLACEHOLDERS | safe_facts) or _UNKNOWN
+    command = f"quorumseal {arguments[0]}{option}" if arguments else ""
+    return UserFacingError(code, reason, next_step, command=command, facts=facts)
+
+
+def _number_or_text(name: str, fact: Fact) -> str:
+    return f"{fact:,}" if isinstance(fact, int) else fact_text(name, fact)

@@ -1,0 +1,298 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes the parts of a policy, such as keys and rules, and fills in sentence templates with them.
+
+Lists of signers are never abbreviated, because an attacker could hide a name in the omitted part.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from datetime import datetime, time, timedelta
+from string import Formatter
+from typing import Any, Final
+
+from quorumseal.kernel.policy import Action, LogConfig, ReleaseKey, Root, Rule
+from quorumseal.kernel.quorum import RoleRequirement
+from quorumseal.kernel.signers import Key, Signer, load_key
+from quorumseal.policy.fingerprints import digit_groups, fingerprint
+from quorumseal.policy.policy_config import SignerThreshold, administrators_of
+from quorumseal.policy.report_types import PolicyFact
+from quorumseal.replay.confirmations import PendingConfirmation
+from quorumseal.replay.log_state import LogState
+from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration
+from quorumseal.statements.policy_settings import (
+    EVERYONE,
+    CiAccount,
+    KeyShareHolders,
+    SourceRepository,
+    Target,
+    TrustedCiJob,
+)
+from quorumseal.terminal.error_screen import describe_settings_error
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.times import day_text, duration_text, time_text
+from quorumseal.terminal.untrusted_text import shell_quote, visible
+
+_WEEKDAYS: Final = BusinessCalendar().days
+_ACTION_NOUNS: Final = {Action.REVOKE: "revocation", Action.BREAK_GLASS: "break-glass release"}
+_TEMPORARY_EFFECTS: Final = {
+    Action.BREAK_GLASS: "An emergency release that expires after {} unless it gets the regular approvals.",
+    Action.HOLD: "Suspends a release for {}.",
+}
+
+
+def all_of(names: Iterable[str], joint: str = "and") -> str:
+    """Join names into a list that is never abbreviated. A set is sorted first."""
+    listed = sorted(names) if isinstance(names, Set) else list(names)
+    return names_text(listed, joint, limit=len(listed))
+
+
+def key_text(key: Key) -> str:
+    """Return a key's fingerprint, with a note if it is a passkey, a security key, or unusable."""
+    if load_key(key) is None:
+        return f"{key.id} (unusable: {visible(f'{key.scheme} {key.application}')})"
+    if key.is_passkey:
+        return f"{fingerprint(key)} (passkey at {visible(key.application or '')})"
+    return fingerprint(key) + (" (security key)" if key.application else "")
+
+
+def release_key_text(listed: ReleaseKey) -> str:
+    """Describe which product a release key signs. An older policy may list several products."""
+    return f"{key_text(listed.key)} signs {all_of(listed.products or ['nothing'])} for other tools."
+
+
+def former_key_text(key: tuple[str, Key] | str) -> str:
+    """Describe a revoked key, given either its owner and the key, or only its ID if it was never listed."""
+    return f"{key} (never listed)" if isinstance(key, str) else f"{fingerprint(key[1])} of {key[0]}"
+
+
+def format_verification_code(digest: str) -> str:
+    """Format a digest in groups of five decimal digits, for people to compare over a call.
+
+    The digest is not truncated, because a malicious coordinator could find a collision for a shorter code.
+    """
+    return " ".join(digit_groups(bytes.fromhex(digest.partition(":")[2])))
+
+
+def format_log_verification_code(state: LogState) -> str:
+    """Format the log's size and Merkle root hash, which cover the policy, root of trust, and all history.
+
+    Entries of earlier logs are not counted, because members can have read different amounts of those logs.
+    """
+    checkpoint = state.checkpoint
+    return f"{checkpoint.size}: {format_verification_code(f'sha256:{checkpoint.root.hex()}')}"
+
+
+def expiry_text(expires: datetime) -> str:
+    """Return the date, and also the time unless it is midnight."""
+    return day_text(expires) if expires.time() == time() else time_text(expires)
+
+
+def quorum_text(quorum: Sequence[RoleRequirement]) -> str:
+    """Return a phrase such as "any 2 people" or "1 approval each from engineering and security"."""
+    roles = [required.role for required in quorum]
+    if not any(required.checks for required in quorum):
+        if roles == [EVERYONE]:
+            return f"any {count_text(quorum[0].threshold, 'person', 'people')}"
+        if len(roles) > 1 and EVERYONE not in roles and all(required.threshold == 1 for required in quorum):
+            return f"1 approval each from {all_of(roles)}"
+    return all_of(map(_requirement_text, quorum))
+
+
+def _requirement_text(required: RoleRequirement) -> str:
+    checks = f" (with {_named(required.checks, 'check')})" if required.checks else ""
+    if required.role == EVERYONE:
+        return f"approval from any {count_text(required.threshold, 'person', 'people')}{checks}"
+    return f"{count_text(required.threshold, 'approval')} from {required.role}{checks}"
+
+
+def _named(names: Set[str], noun: str) -> str:
+    """Return a phrase such as "the security role" or "the sbom and scan checks"."""
+    return f"the {all_of(names)} {noun}{'s' if len(names) > 1 else ''}"
+
+
+def _members_text(roles: Set[str]) -> str:
+    """Return the subject of a sentence about the members of any of the given roles."""
+    others = f"{all_of(roles - {EVERYONE}, 'or')} role"
+    if EVERYONE in roles:
+        return f"Anyone, including the {others}," if len(roles) > 1 else "Anyone"
+    return f"The {others}" if roles else "No one"
+
+
+def rule_text(rule: Rule) -> str:
+    """Describe every field of a rule in complete sentences, except for its action and products."""
+    requester = "who can include" if rule.requester_counts else "not counting"
+    requesters_veto = rule.veto == rule.requesters
+    sentences = [
+        rule.lasts and _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)),
+        f"Requires {quorum_text(rule.quorum)}, {requester} the requester.",
+        f"{_members_text(rule.requesters)} can request {'or veto ' if requesters_veto else ''}it.",
+        rule.veto and not requesters_veto and f"{_members_text(rule.veto)} can veto it.",
+        rule.waivable and f"A request can waive {_named(rule.waivable, 'check')}.",
+    ]
+    return " ".join(sentence for sentence in sentences if isinstance(sentence, str))
+
+
+def _request_text(rule: Rule) -> str:
+    """Return a phrase such as "a revocation of gadget or widget"."""
+    return f"a {_ACTION_NOUNS.get(rule.action, rule.action)} of {names_text(sorted(rule.products), 'or')}"
+
+
+def _quorum_purpose(quorum: Rule | Root | LogConfig) -> str:
+    """Return what a quorum authorizes, such as "a release of widget" or "a policy change"."""
+    if isinstance(quorum, Rule):
+        return _request_text(quorum)
+    return "a policy change" if isinstance(quorum, Root) else "cosigning the log"
+
+
+def _signer_text(signer: Signer) -> str:
+    """Return a phrase such as "a signer with the security role"."""
+    implicit = set() if signer.machine else {EVERYONE}
+    roles = _named(signer.roles - implicit, "role") if signer.roles - implicit else "no role"
+    exception = "" if implicit <= signer.roles else f" (excluded from the {EVERYONE} role)"
+    return f"a {'machine signer' if signer.machine else 'signer'} with {roles}{exception}"
+
+
+def root_text(root: Root) -> str:
+    """Return who can change the policy, such as "any 2 of alice, bob, and carol"."""
+    return all_of(map(threshold_text, administrators_of(root)))
+
+
+def threshold_text(group: SignerThreshold) -> str:
+    """Return a phrase such as "any 2 of alice, bob, and carol" or "alice and bob together"."""
+    if group.threshold == len(group.names):
+        return all_of(group.names) + (" together" if group.threshold > 1 else " alone")
+    return f"any {group.threshold} of {all_of(group.names)}"
+
+
+def awaited_text(groups: Iterable[SignerThreshold]) -> str:
+    """Return the words that follow "waiting for", such as "bob or carol", given the missing signatures."""
+
+    def group_text(group: SignerThreshold) -> str:
+        if group.threshold == len(group.names):
+            return all_of(group.names)
+        if group.threshold == 1:
+            return all_of(group.names, "or")
+        return f"{group.threshold} of {all_of(group.names)}"
+
+    return ", and for ".join(sorted(map(group_text, groups)))
+
+
+def holders_text(holders: KeyShareHolders | None) -> str:
+    """Return a clause that says whose agents can sign with the threshold release key."""
+    if holders is None:
+        return "there is no threshold key"
+    text = f"{holders.needed} of the agents of {all_of(holders.names)} can sign with the threshold key"
+    if holders.one_administrator:
+        text += f" (one person administers the computers of {all_of(holders.one_administrator)})"
+    return text
+
+
+def span_text(span: timedelta | BusinessDuration) -> str:
+    """Return a duration such as "3 days" or "3 business days"."""
+    if isinstance(span, timedelta):
+        return duration_text(span)
+    return count_text(span.count, "business day" if span.in_days else "business hour")
+
+
+def calendar_text(calendar: BusinessCalendar) -> str:
+    """Return business hours such as "Mon-Fri 09:00-17:00 UTC", followed by any holidays."""
+    days = "Mon-Fri" if calendar.days == _WEEKDAYS else ", ".join(day[:3].title() for day in calendar.days)
+    holidays = f", except {all_of(calendar.holidays)}" if calendar.holidays else ""
+    text = f"{days} {calendar.starts}-{calendar.ends} {calendar.zone}{holidays}"
+    return visible(text, limit=len(text))
+
+
+def source_text(source: SourceRepository) -> str:
+    return f"{source.product} must be built from {source.repository}"
+
+
+def ci_text(item: TrustedCiJob | CiAccount) -> str:
+    """Describe a trusted CI job, or the CI provider account of a person who may trigger it."""
+    if isinstance(item, CiAccount):
+        return f"{item.name} has the account ID {item.number} at {item.host}"
+    return (
+        f"{item.workflow} in {item.repository} (repository ID {item.repository_id}) can request releases of "
+        f"{item.product} through {item.machine}, with a token from {item.issuer} ({item.forge})"
+    )
+
+
+def target_text(target: Target) -> str:
+    """Describe every field of a target in complete sentences, except for its name."""
+    files = f"{all_of(target.files)} of {target.product}"
+    if target.staging:
+        files = f"the image of {target.product} from {target.staging}"
+    place = f" to {target.location}" if target.location else ""
+    tags = " The monitor ignores new tags that fit no approved version." if target.tags_start_requests else ""
+    if target.publisher is None:
+        emergencies = " The monitor accepts break-glass releases there." if target.break_glass else ""
+        return f"No publisher delivers {files}{place}.{emergencies}{tags}"
+    when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
+    emergencies = " This includes break-glass releases." if target.break_glass else ""
+    return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}{tags}"
+
+
+def unconfirmed_texts(pending: PendingConfirmation) -> tuple[str, str]:
+    """Return the critical finding about an overdue confirmation, and the next step."""
+    event = f"the policy change, revocation, or hold of {time_text(pending.since)}"
+    next_step = (
+        "If its agent is stopped, start it. If it is running, the coordinator may be hiding the change from "
+        "it, so revoke its registry credentials and remove it as a witness."
+    )
+    return f'The publisher "{pending.publisher}" has not confirmed {event}', next_step
+
+
+def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:
+    descriptions = {
+        key_text(key) + "".join(f" (agent {fingerprint(agent)})" for agent in rest)
+        for key, *rest in enrollments
+    }
+    return all_of(descriptions)
+
+
+_FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
+    "and": all_of,
+    "or": lambda names: all_of(names, "or"),
+    "products": lambda products: names_text(sorted(products), "or", limit=3),
+    "releases": lambda releases: names_text(releases, limit=20),
+    "release_count": lambda count: count_text(count, "release"),
+    "order": lambda roles: ", then ".join(roles) or "no fixed order",
+    "people": lambda count: count_text(count, "person", "people"),
+    "action": lambda action: _ACTION_NOUNS.get(action, str(action)),
+    "on_off": lambda is_on: "on" if is_on else "off",
+    "untrusted": visible,
+    "quoted": shell_quote,
+    "settings_error": lambda problem: describe_settings_error(*problem),
+    "time": time_text,
+    "expiry": expiry_text,
+    "span": span_text,
+    "calendar": calendar_text,
+    "fingerprint": fingerprint,
+    "key": key_text,
+    "former_key": former_key_text,
+    "release_key": release_key_text,
+    "enrollments": _enrollments_text,
+    "signer": _signer_text,
+    "threshold": threshold_text,
+    "thresholds": lambda groups: all_of(map(threshold_text, groups)),
+    "holders": holders_text,
+    "rule": rule_text,
+    "request": _request_text,
+    "quorums": lambda quorums: all_of(map(_quorum_purpose, quorums), "or"),
+    "sources": lambda sources: all_of(map(source_text, sources)) if sources else "none",
+    "ci": ci_text,
+    "target": target_text,
+}
+"""The formats that a template can select after a colon, as in ``{names:or}`` or ``{key:fingerprint}``."""
+
+
+class _FactFormatter(Formatter):
+    def format_field(self, value: object, format_spec: str) -> str:
+        return _FORMATS[format_spec](value) if format_spec in _FORMATS else format(value, format_spec)
+
+
+def fill_template(template: str, facts: Mapping[str, PolicyFact]) -> str:
+    """Insert facts into a template, like ``str.format`` but with the additional formats in ``_FORMATS``.
+
+    A fact without a format is inserted unchanged, which is safe only for numbers and validated names. Other
+    text needs the format ``untrusted`` or ``quoted``, which escapes control characters.
+    """
+    return _FactFormatter().vformat(template, (), facts)

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes the differences between two policies, which ``governance.policy_diff`` computes."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.messages.formatting import fill_template
+from quorumseal.policy.report_types import PolicyChange
+
+# A sentence that ends with a fingerprint has no period, so that the fingerprint is easy to copy.
+CHANGE_TEMPLATES: Final = {
+    "signer_added": "Add {about} as {signer:signer}.",
+    "signer_removed": "Remove the signer {about}.",
+    "signer": "Change {about} from {old:signer} to {new:signer}.",
+    "key_added": "Add a new {purpose} key for {about}: {key:key}",
+    "passkey_added": "Add a passkey for {about}, registered at {key.application:untrusted}: "
+    "{key:fingerprint}",
+    "key_removed": "Remove {about}'s {purpose} key without revoking it: {key:key}",
+    "key_revoked": "Revoke {about}'s {purpose} key: {key:key}",
+    "second_key_added": "Add a second key (ML-DSA-44) to {about}'s {purpose} key. New fingerprint: {key:key}",
+    "second_key_removed": "Remove the second key from {about}'s {purpose} key. New fingerprint: {key:key}",
+    "second_key_replaced": "Replace the second key of {about}'s {purpose} key. New fingerprint: {key:key}",
+    "key_unblocked": "Unblock a key of {about}: {fingerprint}",
+    "revocation_added": "Revoke the key {key:former_key}.",
+    "revocation_moved": "Change the last release that remains valid for the revoked key {key:former_key}.",
+    "revocation_removed": "Undo the revocation of the key {key:former_key}, and trust all of its signatures.",
+    "organization": "Rename the organization from {old} to {new}.",
+    "root": "Change the administrators from {old:thresholds} to {new:thresholds}.",
+    "root_renewed": "Renew the root of trust. The administrators are still {administrators:thresholds}.",
+    "root_key_added": "Add an offline key for {name}, which signs only policy changes: {key:key}",
+    "everyday_key_in_root": "Allow an everyday key of {name} to sign policy changes: {key:key}",
+    "root_key_removed": "Remove a key of {name} from the root of trust: {key:key}",
+    "root_unsupported": "Change a part of the root of trust that Quorumseal cannot display.",
+    "rule_added": "Add a {about} rule for {products:and}. {new:rule}",
+    "rule_changed": "Change the {about} rule for {products:and}. New rule: {new:rule} Old rule: {old:rule}",
+    "rule_removed": "Remove the {about} rule for {products:and}. Old rule: {old:rule}",
+    "log": "Replace the log {old} with the new log {new}.",
+    "log_key": "Change the log's key from {old:key} to {new:key}",
+    "witnesses": "Change the required witnesses from {old:threshold} to {new:threshold}.",
+    "release_key_added": "Add a release key: {key:release_key}",
+    "release_key_removed": "Remove a release key: {key:key}",
+    "release_key": "Change the products of a release key (previously {old.products:and}): {new:release_key}",
+    "threshold_key_created": "Use a threshold release key: {holders:holders}. All of these agents have "
+    "signed a confirmation that they generated the key together.",
+    "holders": "Change the key share holders, so that {new:holders}. Previously: {old:holders}.",
+    "share_given": "Give a key share to a new agent of {names:and}.",
+    "settings_unreadable": "Change settings that this version of Quorumseal cannot read.",
+    "deadline": "Change the approval deadline from {old:span} to {new:span}.",
+    "calendar": "Change the business hours from {old:calendar} to {new:calendar}.",
+    "approval_order": "Change the approval order to {new:order} (previously {old:order}).",
+    "max_extensions": "Change the maximum number of deadline extensions from {old} to {new}.",
+    "veto_window": "Change the veto window for break-glass releases from {old:span} to {new:span}.",
+    "report_within": "Change the time allowed for an incident report from {old:span} to {new:span}.",
+    "break_glass_per_quarter": "Change the limit on break-glass releases from {old} to {new} per quarter.",
+    "sources": "Change the required source repositories. New: {new:sources}. Old: {old:sources}.",
+    "status_url": "Change the status URL in new trust files to {new} (previously {old}).",
+    "shipped": "Change shipped.txt, which acknowledges registry items, to {new} (previously {old}).",
+    "demo": "Change demo mode from {old:on_off} to {new:on_off}.",
+    "target_added": "Add the target {about}. {new:target}",
+    "target": "Change the target {about}. New target: {new:target} Old target: {old:target}",
+    "target_removed": "Remove the target {about}. Old target: {old:target}",
+    "publisher_removed": "Stop using {about} as a publisher. Also stop its agent and revoke its registry "
+    "credentials, because a policy cannot do that.",
+    "ci_added": "Add a trusted CI {about}: {new:ci}.",
+    "ci_removed": "Remove a trusted CI {about}. Previously: {old:ci}.",
+    "token_not_required": "Stop requiring a CI token for {about}, although the coordinator has its key.",
+    "expires": "Change the policy's expiry from {old:expiry} to {new:expiry}.",
+}
+
+
+def change_text(change: PolicyChange) -> str:
+    """Describe a change in complete sentences, such as "Add pia as a signer with the security role."."""
+    return fill_template(CHANGE_TEMPLATES[change.kind], {**change.facts, "about": change.about})
+
+
+def changes_to_json(changes: Iterable[PolicyChange]) -> list[dict[str, object]]:
+    """Return the ``differences`` field of a command's ``--json`` output."""
+    return [{"about": item.about, "text": change_text(item), "weakens": item.weakens} for item in changes]

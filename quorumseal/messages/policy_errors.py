@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Explains why a ``policy.toml`` file or a proposal was rejected, and what to do next."""
+
+from typing import Final
+
+from quorumseal.errors import UserFacingError
+from quorumseal.messages.formatting import fill_template
+from quorumseal.policy.report_types import PolicyError
+
+_CORRECT: Final = "Correct the policy, and run the command again."
+_DO_NOT_SIGN: Final = "Do not sign this proposal, and warn the other signers."
+_LOWER: Final = "Add a member, or lower the threshold."
+_OWN_ROLE: Final = "Give that signer its own role, and use the role only in a release rule's requesters."
+_MORE_HOLDERS: Final = "Choose other holders, or raise the threshold to {minimum}."
+_SUGGEST: Final = "{suggestion}" + _CORRECT
+_LIST_KEYS: Final = ("To list all keys and see which are blocked, run:", "policy show --keys")
+_UNBLOCK_HINT: Final = (
+    ' This draft revokes all blocked keys. To keep a safe key, use "policy edit --unblock NAME".'
+)
+
+# Each entry has the reason, the next step, and optionally a command (without the leading "quorumseal").
+# ruff: noqa: ISC004 - Parentheses around every long sentence would make the table much harder to read.
+# fmt: off
+ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
+    # Mistakes in policy.toml.
+    "invalid_file": ("{problem:settings_error}", _CORRECT),
+    "unknown_name": ("{setting} lists {name}, but the policy has no such {expected}", _SUGGEST),
+    "unknown_role_in_rule": ("The rule for {rule:request} uses the role {role}, which no one has", _SUGGEST),
+    "unknown_time_zone": ("calendar.zone is set to the unknown time zone {zone:untrusted}", _CORRECT),
+    "person_and_machine": ("{name} is listed under both [people] and [machines]", _CORRECT),
+    "reserved_role": ("A role cannot be named {role}, because it would be mistaken for everyone", _CORRECT),
+    "duplicate_rule": ("There are {count} {action} rules for {product}, but only one is allowed", _CORRECT),
+    "duplicate_account": ("{count} people have the same account ID {number} at {host}", _CORRECT),
+    "too_many_signers": ("A policy can have at most {signers:,} signers and {witnesses} witnesses", _CORRECT),
+    "signer_not_joined": ("{name} has no key, and must join before being added to the policy",
+        'Ask the operator to invite them with "quorumseal coordinator invite {name}".'),
+
+    # Policies that could not work.
+    "too_few_people": ("A policy needs at least two people with keys, because no one may release alone",
+        'Add a second person. To try Quorumseal by yourself, run "quorumseal try".'),
+    "too_few_administrators": ("The [root] threshold is {threshold}, but only {count} of the administrators "
+        "would have keys, so the policy could never change again", _LOWER),
+    "too_few_witnesses": ("The [witnesses] threshold is {threshold}, but only {count} of the witnesses would "
+        "have keys, so no release could become valid", _LOWER),
+    "no_release_rule": ("The policy has no release rule", 'Add a [[rule]] with action = "release".'),
+    "no_requester": ("No one could request {rule:request}", "Add a role to the rule's requesters."),
+    "too_few_approvers": ("Too few signers could approve {rule:request}, as each signer counts only once",
+        "Add people to the rule's roles, or lower its quorum."),
+    "every_requester_needed": ("Everyone who can request {rule:request} is also needed to approve it",
+        "Set requester_counts = true in the rule, or add people to its roles."),
+
+    # CI jobs.
+    "ci_machine_cannot_request": ("No rule allows {machine} to request a release of {product}", _OWN_ROLE),
+    "ci_machine_too_powerful": ("{machine} signs for a CI job and may only request releases, but its role "
+        "{role} can do more", _OWN_ROLE),
+    "ci_release_by_one_person": ("An approver who runs the coordinator could make a request as {machine} and "
+        "release alone", "Require two approvals. With requester_counts = true, the person who pushed the tag "
+        "can be one of the two."),
+    "ci_machine_is_witness": ("{machine} cannot be a witness, because the coordinator has its key", _CORRECT),
+    "ci_machine_holds_share": ("{machine} cannot hold a key share, because the coordinator has its keys",
+        "Choose other holders."),
+
+    # Targets.
+    "not_a_publisher": ("A target names the publisher {name}, which is not a machine signer with the role "
+        "publishers", 'After that machine has joined, add {name} = ["publishers"] under [machines].'),
+    "publisher_too_powerful": ("{name} is a publisher, so it may not request, approve, or veto, but its role "
+        "{role} can", "Use a separate machine signer, and name none of its roles in a rule."),
+
+    # Offline keys.
+    "offline_key_in_first_policy": ("Offline keys can be added only after the organization has been created",
+        "Remove [root.offline_keys] from the policy for now."),
+    "offline_key_taken": ("An offline key of {name} is revoked, is listed twice, or has another use",
+        'Ask {name} to create a new key with "quorumseal key offline FILE".'),
+
+    # The monitor.
+    "shipped_in_first_policy": ("The shipped setting is not allowed in the first policy",
+        "Remove it from the policy for now."),
+
+    # Release keys.
+    "release_key_in_first_policy": ("A release key can be added only after the organization has been created",
+        "Remove [[release_key]] from the policy for now."),
+    "release_key_unknown_product": ("A release key lists {product}, which has no release rule", _CORRECT),
+    "shared_release_key": ("One release key lists {products:and}, but other tools cannot tell products apart",
+        'Create a separate key for each product with "quorumseal release-key create".'),
+    "duplicate_release_key": ("There are {count} release keys for {product}", "List the product only once."),
+    "one_role_holds_key": ("The {count} holders in the {role} role could sign with the release key without "
+        "anyone else", _MORE_HOLDERS),
+    "passkey_users_hold_key": ("The {count} holders who have passkeys could sign with the release key "
+        "without anyone else", _MORE_HOLDERS),
+    "threshold_key_unconfirmed": ("One person could have this whole release key, because the holders' agents "
+        "have not confirmed that they generated it together", "Do not sign. Find out who proposed the key."),
+
+    # Options of "policy edit" and "policy sign".
+    "remove_unknown_signer": ("Cannot remove {name:quoted}, because the policy has no such signer",
+        "To list the signers, run:", "policy show"),
+    "product_exists": ("The policy already has a product named {name}", "To see its rules, run:",
+        "policy show"),
+    "product_needs_model": ("Specify which existing product's rules {name} should get",
+        "Use --add-product {name}=LIKE, where LIKE is {products:or}."),
+    "unknown_key": ("No policy has ever listed a signer or key {selector:quoted}", *_LIST_KEYS),
+    "not_blocked": ("Cannot unblock {selector:quoted}, because no such key is blocked", *_LIST_KEYS),
+    "unblock_needs_fingerprint": ("Cannot unblock {name:quoted} by name, because one of their own keys "
+        "was used to report a theft", "Ask them which keys they still have, and unblock only those keys by "
+        "fingerprint. To list the fingerprints, run:", "policy show --keys"),
+    "several_enrollments": ("More than one set of keys has been enrolled as {name}: {keys:enrollments}",
+        'Ask {name} which fingerprints "join" displayed, and add --key with one that only their set has.'),
+    "enrollment_unconfirmed": ("Only the coordinator claims that the enrolled keys belong to {name}",
+        'Ask {name} for the fingerprint that "join" displayed, and add --key FINGERPRINT.'),
+    "enrollment_only_classical": ("Only a classical key confirms that the enrolled keys belong to {name}, "
+        "and a quantum computer could forge its signature",
+        "Ask {name} for the fingerprint of their agent key, and add --key FINGERPRINT."),
+    "confirmed_key_missing": ("The proposed policy does not list the key {fingerprint:quoted}",
+        "Check the fingerprint with the key's owner again. If it is correct, warn the other signers."),
+
+    # Proposals that must not be signed.
+    "wrong_organization": ("The coordinator's proposal does not create {organization}", _DO_NOT_SIGN),
+    "own_keys_differ": ("The proposal does not list exactly your keys under the name {name}", _DO_NOT_SIGN),
+    "unexpected_initial_keys": ('The proposed policy lists keys for {name} that "join" cannot have enrolled',
+        _DO_NOT_SIGN),
+    "hidden_content": ("The proposal cannot be displayed in full, because it contains data that policy.toml "
+        "cannot express", _DO_NOT_SIGN),
+    "unsupported_key": ("The proposal lists a key that this version of Quorumseal cannot use", _DO_NOT_SIGN),
+    "second_key_reused": ("The proposal lists a second key that was replaced or belonged to another key, so "
+        "a thief may have it", _DO_NOT_SIGN),
+    "key_revoked_twice": ("The proposal revokes the same key twice", _DO_NOT_SIGN),
+    "revocation_weakened": ("The proposal would make signatures by a revoked key valid again", _DO_NOT_SIGN),
+    "not_sponsored": ("No policy administrator has signed this proposal, and the coordinator itself may only "
+        "propose changes to the log", _DO_NOT_SIGN),
+    "demo_changed": ("Demo mode cannot be turned on or off in an existing organization",
+        "Create a new organization instead."),
+    "new_log_differs": ("The new log would not inherit exactly the releases and revocations that this "
+        "computer knows of", "Ask the operator to restore the log from the newest copy. To export yours:",
+        "fetch --log log.transfer"),
+    "retirement_changes_more": ("The proposal retires releases, but also changes the policy or the releases "
+        "for which a revoked key counts", _DO_NOT_SIGN),
+    "keep_unknown": ("Cannot keep {name:quoted}, because the log has no such product or release",
+        "{suggestion}Specify PRODUCT or PRODUCT@VERSION. To list the releases, run:", "list"),
+    "nothing_to_retire": ("No release that can be retired was approved before {before:expiry}",
+        "Choose a later date. To start a new log without retiring anything, run:", "policy edit --new-log"),
+    "renew_first": ("Some of these releases were approved under the current policy, so they cannot be "
+        "retired yet", "Renew the policy, and repeat this command when the renewal is active. To renew it, "
+        "run:", "policy edit --renew"),
+    "revocation_too_late": ("This computer cannot confirm that every release that the proposal keeps valid "
+        "existed before {since:time}", "If this computer was offline at that time, check the last valid "
+        "release with the proposer, and sign the proposal by name without --since. Otherwise, propose your "
+        "own revocation:", "policy edit --since {since:%Y-%m-%dT%H:%M:%S}"),
+    "expiry_out_of_range": ("The policy's expiry, {expires:expiry}, is not within the next two years",
+        "Check this computer's clock. To renew the policy, an administrator can run:", "policy edit --renew"),
+}
+# fmt: on
+
+
+def explain_policy_error(error: PolicyError, option: str = "") -> UserFacingError:
+    """Return an error's message. ``option``, such as `` --home DIR``, is appended to a suggested command."""
+    templates = ERROR_TEMPLATES[error.problem.kind]
+    reason, next_step, *arguments = (fill_template(template, error.problem.facts) for template in templates)
+    next_step += _UNBLOCK_HINT if error.revokes_blocked_keys else ""
+    command = f"quorumseal {arguments[0]}{option}" if arguments else ""
+    return UserFacingError(error.code, reason, next_step, command=command)

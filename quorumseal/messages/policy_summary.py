@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Summarizes a root of trust and a policy as a table that covers everything that grants authority."""
+
+from collections.abc import Iterator, Set
+from typing import TypeAlias
+
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.signers import Key, Signer
+from quorumseal.messages import formatting
+from quorumseal.messages.formatting import all_of, ci_text, key_text, rule_text, span_text
+from quorumseal.policy.key_and_release_history import Owners
+from quorumseal.policy.policy_config import offline_keys_of, witnesses_of
+from quorumseal.policy.policy_warnings import irreplaceable_administrators
+from quorumseal.statements.notes import Unreadable
+from quorumseal.statements.policy_settings import EVERYONE, PolicySettings, agent_keys_of, settings_of
+from quorumseal.terminal.formatting import count_text
+
+Line: TypeAlias = tuple[str, str]
+"""A row of the summary: a label and its text."""
+
+
+def describe_policy(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
+    """Return the summary of a policy.
+
+    The summary omits the expiry, which callers put in their heading, and the keys of people, who each check
+    their own keys. The keys of machine signers are included unless ``with_keys`` is false.
+    """
+    return [
+        ("People", ", ".join(_signer_text(signer) for signer in policy.signers if not signer.machine)),
+        *(
+            ("Machine signer", _machine_text(signer, policy) if with_keys else _signer_text(signer))
+            for signer in policy.signers
+            if signer.machine
+        ),
+        *_describe_rules(policy),
+        *describe_settings(root, policy),
+    ]
+
+
+def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
+    """Yield the rows of the summary that follow the signers and the rules."""
+    settings = settings_of(policy)
+    if isinstance(settings, Unreadable):
+        yield "Settings", "This version cannot read the settings. Upgrade Quorumseal to see the whole policy."
+    else:
+        yield from _describe_readable_settings(settings)
+    yield from (("Release key", formatting.release_key_text(listed)) for listed in policy.release_keys)
+    if isinstance(settings, PolicySettings) and settings.holders:
+        yield "Key shares", f"{formatting.holders_text(settings.holders)}."
+    witnesses = witnesses_of(policy)
+    agents = f"the agent of {all_of(witnesses.names, 'or')}"
+    if witnesses.threshold != 1:
+        agents = f"the agents of {formatting.threshold_text(witnesses)}"
+    purpose = "This prevents the coordinator from rewriting the log unnoticed."
+    yield "Witnesses", f"Before a release is valid, {agents} must verify and cosign the log. {purpose}"
+    yield "Administrators", f"Every part of this policy can be changed by {formatting.root_text(root)}."
+    if offline := offline_keys_of(root, policy):
+        yield "Offline keys", f"The everyday keys of {all_of(offline)} cannot sign policy changes."
+
+
+def lost_key_text(root: Root) -> str:
+    """Explain what happens when a signer loses a key."""
+    if names := irreplaceable_administrators(root):
+        owner = all_of(names, "or")
+        return f"If {owner} loses their key, it cannot be replaced, and the policy can never change."
+    return "A key can be blocked by its owner or by any 2 people. The administrators can then replace it."
+
+
+def list_keys(root: Root, policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
+    """Return a row for every signing key, offline key, agent key, and revoked key, and for the log's key."""
+
+    def text_of(key: Key) -> str:
+        return key_text(key) + (" (blocked)" if key.id in blocked else "")
+
+    offline = offline_keys_of(root, policy)
+    return [
+        *((signer.name, text_of(key)) for signer in policy.signers for key in signer.keys),
+        *((f"{name} (offline)", text_of(key)) for name, keys in offline.items() for key in keys),
+        *((f"{agent_key.name}'s agent", text_of(agent_key.key)) for agent_key in agent_keys_of(policy)),
+        ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
+        *(("revoked", formatting.former_key_text(owners.get(key.id, key.id))) for key in policy.revoked_keys),
+    ]
+
+
+def _signer_text(signer: Signer) -> str:
+    roles = ", ".join(sorted(signer.roles - {EVERYONE})) or "no role"
+    keys = "" if len(signer.keys) == 1 else f"; {count_text(len(signer.keys), 'key')}"
+    return f"{signer.name} ({roles}{keys})"
+
+
+def _machine_text(machine: Signer, policy: Policy) -> str:
+    """Describe a machine signer with its keys, because it cannot compare a verification code over a call."""
+    agents = (agent.key for agent in agent_keys_of(policy) if agent.name == machine.name)
+    return " ".join([_signer_text(machine), *map(key_text, (*machine.keys, *agents))])
+
+
+def _describe_rules(policy: Policy) -> Iterator[Line]:
+    for products in dict.fromkeys(rule.products for rule in policy.rules):
+        yield "Products", all_of(products)
+        rules = (rule for rule in policy.rules if rule.products == products)
+        yield from ((f"  {rule.action.capitalize()}", rule_text(rule)) for rule in rules)
+
+
+def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
+    for target in settings.targets or ():
+        yield "Target", f"{target.name}: {formatting.target_text(target)}"
+    hours, extensions = (
+        formatting.calendar_text(settings.calendar),
+        count_text(settings.max_extensions, "extension"),
+    )
+    yield "Deadline", f"{span_text(settings.deadline)} ({hours}), with up to {extensions}."
+    if settings.turns:
+        yield "Approval order", ", then ".join(settings.turns)
+    emergencies = (
+        f"At most {settings.break_glass_per_quarter:,} per product and quarter. Each waits "
+        f"{span_text(settings.veto_window)} if it can be vetoed, and needs an incident report within "
+        f"{span_text(settings.report_within)}."
+    )
+    yield "Emergencies", emergencies
+    yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())
+    yield from (("CI job", f"{ci_text(job)}.") for job in settings.jobs or ())
+    yield from (("CI account", f"{ci_text(account)}.") for account in settings.accounts or ())
+    if settings.status_url:
+        yield "Status URL", f"New trust files check for revocations at {settings.status_url}"
+    if settings.shipped:
+        yield "Shipped", f"The monitor accepts the list of acknowledged items {settings.shipped}"
+    if settings.drill:
+        yield "Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'

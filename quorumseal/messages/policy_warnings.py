@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes the warnings about a policy, and the effects of a proposal that a review has found."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.messages.formatting import fill_template
+from quorumseal.policy.report_types import PolicyNotice
+
+NOTICE_TEMPLATES: Final = {
+    # Weak points of a policy.
+    "expires_soon": "Nothing can be released from {expires:expiry} on, unless an administrator renews the "
+    'policy with "quorumseal policy edit --renew".',
+    "single_administrator": "A single administrator, or anyone who steals their key, can change the policy.",
+    "no_spare_keys": "Every policy change requires {names:and}. In case a key is lost, each of them should "
+    'add a spare key with "quorumseal {command}".',
+    "everyday_keys_administer": "The everyday keys of {names:and} are enough to change the policy, so the "
+    "offline keys do not protect against stolen laptops yet.",
+    "one_role_administers": "The administrators in the {role} role can change the policy on their own.",
+    "low_administrator_threshold": "Only {threshold} of the administrators must agree to weaken a rule that "
+    "requires {approvals} approvals.",
+    "too_few_keys": "Too few approvers have keys to approve {rule:request}.",
+    "requester_needed": "If {names:or} requests {rule:request}, too few people are left to approve it.",
+    "indispensable_approvers": "A regular release of {products:products} is not possible if {names:or} is "
+    "unavailable.",
+    "unused_role": "No rule uses the {role} role of {names:and}, so no release needs that role's approval. "
+    'To require it, use "quorumseal policy edit --require {role}".',
+    "misspelled_role": "No rule uses the {role} role of {names:and}. Did you mean {similar}?",
+    "no_revoke_rule": "Releases of {products:products} cannot be revoked, because there is no revoke rule.",
+    "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
+    "involves no fewer people than a regular release.",
+    "break_glass_by_one_role": "All approvers of a break-glass release of {products:products} can have the "
+    "same role. In a team of this size, consider requiring two different roles in the break-glass rule.",
+    "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
+    # The kinds of key that a quorum depends on.
+    "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "
+    'signer runs "quorumseal key rotate".',
+    "classical_quorums": "Classical keys are enough for {quorums:quorums}. Such a proof is not post-quantum.",
+    "touchless_quorums": "No one has to touch a security key or passkey for {quorums:quorums}, so a "
+    "script or an AI agent with access to the keys could approve.",
+    "touch_required": "Every quorum needs someone to touch a security key or passkey.",
+    "touch_proves_little": "A touch does not show that the person read anything, and nothing attests that a "
+    "listed key really is hardware.",
+    "classical_completion": "With your signature, this change depends on a classical key and is not "
+    "post-quantum. To avoid that, let administrators with hybrid keys sign instead.",
+    "classical_predecessor": "The active policy depends on a classical signature, which a quantum computer "
+    "could forge. Signing endorses that policy, so confirm that your colleagues really signed it.",
+    "hybrid_key_lost": "A classical key replaces a hybrid key of {names:and}. A proof that needs the new "
+    "key is not post-quantum.",
+    # Threshold release keys.
+    "one_person_controls_shares": "The person who administers the computers of {names:and} could sign with "
+    "the release key alone.",
+    "low_share_threshold": "{threshold} holders could sign with the release key, although a release "
+    "requires {approvals} approvals.",
+    "earlier_holders_unknown": "This version of Quorumseal cannot read an earlier policy, so there may be "
+    "other people who have old key shares.",
+    "too_few_shares_remain": "Too few key shares would remain, so the release key could no longer sign.",
+    "former_holders_can_sign": "The former agents of {names:and} may still have their key shares, and could "
+    "sign together. Create a new release key.",
+    "old_shares_can_sign": "{threshold} holders can still sign with their old shares. To prevent that, "
+    "create a new release key.",
+    # Effects of a proposal.
+    "product_starts_without": "Unlike other products, {product} has no {missing:or}. To add what it needs, "
+    'run "quorumseal policy edit".',
+    "revoked_entirely": "Every signature by the revoked keys of {owners:and} becomes invalid.",
+    "revoked_after": "The revoked keys of {owners:and} still count for requests that were fully approved by "
+    "{at:time}, and for no later ones. The time of a theft is rounded down to an approved request, whoever "
+    "signed it. Here, that is the {request.action:action} of {request.product} {request.version}.",
+    "new_log": "The current log ends. The new log inherits all releases and revocations that this computer "
+    "knows of ({inherited:,} in total).",
+    "new_log_retires": "The current log ends. The new log retires old releases and ended holds ({retired:,} "
+    "in total), and keeps every revocation and all other releases and holds ({inherited:,} in total). Users "
+    "who check the status file can no longer verify a retired release.",
+    "releases_retired": "This retires {count:release_count} of {product}, approved up to {at:time}. "
+    "Retired versions, starting with the newest: {versions:and}.",
+    "older_kept": "Of the earlier releases of {product}, only these stay valid: {versions:and}.",
+    "no_older_kept": "No earlier release of {product} stays valid.",
+    "unknown_retired": "This retires {count:release_count} from an earlier log. This computer has no record "
+    "of what they are.",
+    "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",
+    "releases_invalidated": "These releases become invalid until they are reapproved: {releases:releases}.",
+    "releases_unproven": "The log dates {releases:releases} before the theft, but the proposer has no "
+    "evidence for that, and a thief can backdate a release. If another administrator was online at the time, "
+    "let them draft the revocation instead, because no later policy can undo it.",
+    "bundles_lost": "These releases are still waiting for a witness, and cannot get a bundle after this "
+    "change: {releases:releases}.",
+    "blocked_keys_not_revoked": "This change does not revoke the blocked keys of {owners:and}, so your users "
+    "will continue to trust them.",
+    "blocks_unseen": "The new log blocks keys of {owners:and} that are not blocked in your copy of the log. "
+    "Sign only if a colleague confirms that their copy has these blocks, because the next policy change "
+    "revokes blocked keys unless it unblocks them.",
+    "key_reused": "{name} gets a key that was previously listed for {former_owner}: {key:key}",
+    "key_added_since_theft": "{name} keeps a key that the thief may have added. Unless {name} recognizes it, "
+    "revoke it too: {key:key}",
+    "signed_with_blocked_key": "The key that signed this proposal for {name} is blocked. Call {name} to "
+    "confirm that they signed it.",
+    # Questions that only another person can answer.
+    "confirm_new_keys": "Quorumseal cannot confirm that the new keys belong to {names:and}. Call {names:and} "
+    "and compare the fingerprints.",
+    "confirm_unblocked_keys": "Quorumseal cannot confirm that only their owners have the unblocked keys. "
+    "Anyone who has these keys will be able to sign again.",
+    "confirm_log_change": "Quorumseal cannot confirm that your coordinator's operator requested this change "
+    "to the log. Call the operator and ask.",
+}
+
+
+def notice_texts(notices: Iterable[PolicyNotice]) -> list[str]:
+    """Describe each notice in complete sentences."""
+    return [fill_template(NOTICE_TEMPLATES[notice.kind], notice.facts) for notice in notices]

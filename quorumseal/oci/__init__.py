@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A client for container registries, which agents, publishers, and consumers use.
+
+``registry`` implements the OCI distribution protocol. It relies on ``reference`` to parse image references,
+and on ``credentials`` to find the user's login. On top of the client, ``image`` reads an image's platforms
+and configuration, and ``referrers`` reads and writes the files that a registry stores alongside an image. The
+coordinator never contacts a registry.
+"""

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lists the exceptions, which are permitted departures from the normal process, for the audit page.
+
+The coordinator computes these notes, so they are not an independent check. The pages of an audit pack show
+the results of the auditor's own checks instead.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from datetime import datetime
+from typing import Final
+
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.policy import Action
+from quorumseal.pages.release_list import ReleaseRow, row_of, signers_of
+from quorumseal.record.attachment_reader import WARNINGS_ABOUT_EXCEPTIONS
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
+from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.key_blocks import all_blocks
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.rules.delivery import DeliveryState
+from quorumseal.terminal.delivery_text import delivery_line
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.record_screen import exceptions_of
+
+_HEADINGS: Final = (
+    "Break-glass releases",
+    "Approved with warnings",
+    "Waivers and lifts",
+    "Approved after a rejection",
+    "Holds and revocations",
+)
+
+
+class AuditNote(Frozen):
+    """One entry in a list of exceptions or policy changes.
+
+    Quorumseal generates ``says`` and ``details``. ``wrote`` contains untrusted text from a signer.
+    """
+
+    at: datetime
+    mark: Severity
+    says: str
+    details: tuple[str, ...] = ()
+    wrote: tuple[str, ...] = ()
+    release: ReleaseRow | None = None
+
+
+def note_exceptions(
+    records: Iterable[ReleaseRecord], has: Callable[[datetime], bool]
+) -> dict[str, list[AuditNote]]:
+    """Return the exceptions by heading, for the requests whose approval time satisfies ``has``."""
+    notes: dict[str, list[AuditNote]] = {heading: [] for heading in _HEADINGS}
+    for record in records:
+        for request in record.requests:
+            if request.end_reason is EndReason.COMMITTED and request.ended_at and has(request.ended_at):
+                for heading, severity, says, wrote in _exceptions(record, request):
+                    row = row_of(record)
+                    note = AuditNote(at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row)
+                    notes[heading].append(note)
+    return notes
+
+
+def note_blocks(history: LogHistory, has: Callable[[datetime], bool]) -> list[AuditNote]:
+    """Return one note for each incident, however many people voted to block the keys."""
+    incidents: dict[tuple[str, str], dict[str, datetime]] = {}
+    for logged, block in all_blocks(history):
+        if has(logged.entry.at):
+            incidents.setdefault((block.owner, block.policy), {})[block.signer] = logged.entry.at
+    return [
+        AuditNote(
+            at=min(votes.values()),
+            mark=Severity.WARNING,
+            says=f"{names_text(sorted(votes))} requested a block on {owner}'s keys",
+        )
+        for (owner, _), votes in incidents.items()
+    ]
+
+
+def _exceptions(
+    record: ReleaseRecord, request: RequestRecord
+) -> Iterator[tuple[str, Severity, str, tuple[str, ...]]]:
+    approvers, ticket = names_text(signers_of(request)), request.ticket and f"Ticket: {request.ticket}"
+    reason = tuple(filter(None, [request.reason, ticket]))
+    earlier = record.requests[: record.requests.index(request)]
+    if request.action is Action.BREAK_GLASS:
+        report_steps = (step for step in record.next_steps if step.action is PendingAction.REPORT)
+        is_due = any(step.request == request.digest for step in report_steps)
+        ratified = "not ratified" if record.verdict.break_glass else "later ratified"
+        says = f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
+        yield "Break-glass releases", Severity.WARNING, says, reason
+    if not request.action.releases:
+        verb = "Put on hold" if request.action is Action.HOLD else "Revoked"
+        yield "Holds and revocations", Severity.WARNING, f"{verb} by {approvers}", reason
+    if request.action is Action.REVOKE:
+        for delivery in record.deliveries_in(DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN):
+            yield "Holds and revocations", Severity.CRITICAL, delivery_line(delivery), ()
+    warned = [approval for approval in request.approvals if approval.accepted_warnings]
+    if {code for approval in warned for code in approval.accepted_warnings} - WARNINGS_ABOUT_EXCEPTIONS:
+        found = [shared.finding for shared in request.findings if shared.finding.is_warning]
+        by_count: dict[int, list[str]] = {}
+        for approval in sorted(warned, key=lambda approval: approval.signer):
+            by_count.setdefault(len(approval.accepted_warnings), []).append(approval.signer)
+        (who, warnings), *others = (
+            (names_text(names), count_text(count, "warning")) for count, names in by_count.items()
+        )
+        says = f"{who} approved the {request.noun} and accepted {warnings}"
+        says += "".join(f"; {who} accepted {warnings}" for who, warnings in others)
+        reasons = (f"{approval.signer}: {approval.comment}" for approval in warned if approval.comment)
+        yield (
+            "Approved with warnings",
+            found[0].mark,
+            says,
+            (found[0].says, *reasons, *(finding.says for finding in found[1:])),
+        )
+    for says in exceptions_of(request):
+        yield "Waivers and lifts", Severity.WARNING, says, reason
+    digests = {file.digest for file in request.files}
+    same_files = (other for other in earlier if any(file.digest in digests for file in other.files))
+    rejected = (
+        other for other in same_files if other.end_reason is EndReason.REJECTED and other.action.releases
+    )
+    if request.action.releases and (names := sorted({name for other in rejected for name in other.ended_by})):
+        says = f"{names_text(names)} rejected an earlier request for this version"
+        yield "Approved after a rejection", Severity.WARNING, says, reason

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Prepares the page that shows a single release."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.pages.release_list import badge_of, is_routine
+from quorumseal.policy.policy_config import witness_owner
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.record.request_summary import SharedFinding
+from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import WITNESSED, TimelineEvent
+from quorumseal.rules.delivery import DeliveryState
+from quorumseal.terminal.delivery_text import describe_delivery
+from quorumseal.terminal.record_screen import exceptions_of
+from quorumseal.terminal.summary_line import Viewer, next_commands, request_line, verdict_line
+
+MAX_EVENTS: Final = 100
+"""Limits the timeline, so that a signer cannot make the page too large to display by adding events."""
+_NORMAL_STATES: Final = (ReleaseState.WAITING, ReleaseState.APPROVED)
+
+
+class Banner(Frozen, kw_only=False):
+    """A notice at the top of the page. The text comes from Quorumseal, never from a signer."""
+
+    symbol: str
+    says: str
+    more: str = ""
+
+
+class SuggestedCommand(Frozen):
+    """A command for the "Next step" section, and the people who should run it."""
+
+    who: tuple[str, ...]
+    label: str
+    command: str
+    decides: str | None
+    """The digest of the request, if this step can also be completed with a passkey."""
+
+
+class ReleaseView:
+    """A release record, arranged for the release template."""
+
+    def __init__(self, record: ReleaseRecord) -> None:
+        self.record, self.main, self.badge = record, record.request(record.main_request), badge_of(record)
+        self.name = f"{record.product}@{record.version}"
+        shown_requests = (request for request in record.requests if request.is_open or request is self.main)
+        self.requests = sorted(shown_requests, key=lambda request: not request.is_open)
+        shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
+        self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.mark.rank)
+        self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
+        self.witnesses = list(map(witness_owner, record.witnesses))
+        self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
+        self.deliveries = [(delivery, *describe_delivery(delivery)) for delivery in record.deliveries]
+        self.events = record.timeline[-MAX_EVENTS:]
+        self._found: set[SharedFinding] = {
+            finding for request in record.requests for finding in request.findings
+        }
+
+    @property
+    def warned(self) -> list[str]:
+        """The names of the people who accepted a warning when they approved the main request."""
+        return sorted(approval.signer for approval in self.main.approvals if approval.accepted_warnings)
+
+    def reporters_of(self, shared: SharedFinding) -> tuple[str, ...]:
+        """Return who reported a finding, omitting passkey approvers, who only saw the findings of others."""
+        return self.main.without_passkey_signers(shared).signed_by
+
+    def accepted_warnings(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
+        """Return the warnings with the given codes that an approver signed, most severe first."""
+        signed = {shared.finding for shared in self._found if who in shared.signed_by}
+        shown = (finding for finding in signed if finding.is_warning and finding.code in codes)
+        return sorted(shown, key=lambda finding: (finding.mark.rank, finding.code, finding.says))
+
+    def banners(self) -> Iterator[Banner]:
+        """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""
+        record, verdict = self.record, self.record.verdict
+        if verdict.break_glass or verdict.state not in _NORMAL_STATES:
+            is_provisional = verdict.break_glass and verdict.state is ReleaseState.APPROVED
+            more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
+            yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
+        for delivery in record.deliveries_in(DeliveryState.NOT_WITHDRAWN):
+            yield Banner(Severity.CRITICAL, f"Users may still get this release from {delivery.target}.")
+        for request in self.requests:
+            if request.is_open and not request.action.releases:
+                yield Banner("stop", request_line(record, request, Viewer())[1])
+            yield from (Banner(Severity.WARNING, exception) for exception in exceptions_of(request))
+
+    def advice(self) -> Iterator[SuggestedCommand]:
+        """Yield the commands that people should run next, most urgent first."""
+        for step in reversed(self.record.next_steps):
+            if step.action is PendingAction.WITNESS:
+                label, command = "to cosign the log as a witness:", f"quorumseal wait {self.name}"
+                yield SuggestedCommand(who=step.signers, label=label, command=command, decides=None)
+                continue
+            viewer = Viewer(name=step.signers[0]) if step.signers else None
+            commands = next_commands(self._with_only(step.action, step.request), viewer) if viewer else []
+            for label, command in commands[-1:]:
+                decides = step.request if step.action in (PendingAction.DECIDE, PendingAction.VETO) else None
+                yield SuggestedCommand(
+                    who=step.signers, label=label[0].lower() + label[1:], command=command, decides=decides
+                )
+
+    def _with_only(self, task: PendingAction, request: str | None) -> ReleaseRecord:
+        steps = (step for step in self.record.next_steps if (step.action, step.request) == (task, request))
+        return replace(self.record, next_steps=tuple(steps))
+
+    def is_new_day(self, number: int) -> bool:
+        """Return whether the event at this index needs a date heading.
+
+        The first event needs no date heading if it happened today.
+        """
+        before = self.events[number - 1].at if number else self.record.as_of
+        return before.date() != self.events[number].at.date()
+
+    @staticmethod
+    def symbol_of(event: TimelineEvent) -> str:
+        """Return the name of the icon for a timeline event that has no signer."""
+        return "out" if event.description == WITNESSED else "clock"

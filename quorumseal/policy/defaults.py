@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Suggests a default policy for a new organization, based on its people and their roles."""
+
+from collections.abc import Mapping, Sequence, Set
+from datetime import timedelta
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
+from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats, fill_seats
+from quorumseal.kernel.signers import Signer
+from quorumseal.policy.policy_config import PolicyConfig
+from quorumseal.policy.satisfiability import indispensable_approvers
+from quorumseal.statements.policy_settings import EVERYONE, PUBLISHERS, PolicySettings
+
+DEFAULT_TEMPORARY_DURATION: Final = timedelta(days=3)
+"""The default duration of a break-glass release or a hold."""
+JOBS: Final = "jobs"
+"""The default role of a CI job's machine signer."""
+MIN_PEOPLE_IN_LARGE_TEAM: Final = 5
+MAX_DEFAULT_ADMINISTRATORS: Final = 7
+"""Every bundle and status file contains all roots of trust with their signatures, so roots must be small."""
+_ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset()),)
+
+
+def suggest_policy_config(
+    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], settings: PolicySettings
+) -> PolicyConfig:
+    """Return a configuration with default rules for the given people.
+
+    The machine signers that ``settings`` names get their roles. Publishers are also witnesses, because
+    consumers need a recently witnessed status file even when every person's computer is turned off.
+    """
+    people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
+    rules, administrators = _suggest_rules(frozenset(products), people), suggest_administrators(people)
+    if settings.jobs:
+        rules = replace(rules[0], requesters=frozenset({EVERYONE, JOBS})), *rules[1:]
+    machines = dict.fromkeys(settings.job_machines, frozenset({JOBS}))
+    witnesses = frozenset([*settings.publishers, *people][:MAX_WITNESSES])
+    return PolicyConfig(
+        organisation=organisation,
+        people=people,
+        machines=machines | dict.fromkeys(settings.publishers, frozenset({PUBLISHERS})),
+        root=administrators,
+        root_threshold=suggest_root_threshold({name: people[name] for name in administrators}, rules),
+        witnesses=None if witnesses == people.keys() else witnesses,
+        rules=rules,
+        settings=settings,
+    )
+
+
+def suggest_administrators(people: Mapping[str, Set[str]], hybrid: Set[str] = frozenset()) -> frozenset[str]:
+    """Choose at most seven policy administrators, spread as evenly as possible across the roles.
+
+    The people in ``hybrid`` have hybrid keys and are chosen first, so that policies are post-quantum. People
+    without a role are chosen last, and ties are broken by name.
+    """
+    chosen = set[str]()
+
+    def rank(name: str) -> tuple[bool, bool, int, str]:
+        colleagues = sum(bool(people[name] & people[other]) for other in chosen)
+        return name not in hybrid, not people[name], colleagues, name
+
+    for _ in range(min(len(people), MAX_DEFAULT_ADMINISTRATORS)):
+        chosen.add(min(people.keys() - chosen, key=rank))
+    return frozenset(chosen)
+
+
+def max_default_threshold(administrators: int) -> int:
+    """Return the highest threshold that leaves one administrator to spare, or two from seven on."""
+    return administrators - (1 if administrators < MAX_DEFAULT_ADMINISTRATORS else 2)
+
+
+def suggest_root_threshold(members: Mapping[str, Set[str]], rules: Sequence[Rule]) -> int:
+    """Return the default number of administrators who must sign a policy change.
+
+    The threshold matches the largest rule, so that changing a rule is no easier than satisfying it. In a
+    large team, it also exceeds the size of every role. It is then capped to allow for lost keys and
+    unavailable administrators, but is never less than two.
+    """
+    wanted = max((count_seats(rule.quorum) for rule in rules), default=0)
+    if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
+        wanted = max(wanted, 1 + max(map(len, members_by_role(members).values()), default=0))
+    return max(2, min(wanted, max_default_threshold(len(members)), MAX_THRESHOLD))
+
+
+def members_by_role(roles_of: Mapping[str, Set[str]]) -> dict[str, list[str]]:
+    """Return the names of the members of each role, except for the implicit role ``everyone``."""
+    roles = sorted({role for roles in roles_of.values() for role in roles} - {EVERYONE})
+    return {role: sorted(name for name, roles in roles_of.items() if role in roles) for role in roles}
+
+
+def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]]) -> tuple[Rule, ...]:
+    quorum = _suggest_quorum(people)
+    base = Rule(
+        action=Action.REVOKE,
+        products=products,
+        requesters=frozenset({EVERYONE}),
+        requester_counts=True,
+        quorum=quorum,
+        veto=frozenset(),
+        waivable=frozenset(),
+    )
+    signers = [
+        Signer(name=name, machine=False, roles=roles | {EVERYONE}, keys=()) for name, roles in people.items()
+    ]
+    release = replace(
+        base,
+        action=Action.RELEASE,
+        # A person whose approval is always required could otherwise never request a release.
+        requester_counts=bool(indispensable_approvers(base, signers)),
+        veto=frozenset(requirement.role for requirement in quorum),
+    )
+    is_large = len(people) >= MIN_PEOPLE_IN_LARGE_TEAM
+    temporary = replace(base, quorum=_ANY_TWO, lasts=DEFAULT_TEMPORARY_DURATION)
+    return (
+        release,
+        base if is_large else replace(base, quorum=_ANY_TWO),
+        replace(
+            temporary,
+            action=Action.BREAK_GLASS,
+            quorum=quorum[:2] if is_large else _ANY_TWO,
+            veto=frozenset({EVERYONE}),
+        ),
+        replace(temporary, action=Action.HOLD),
+    )
+
+
+def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequirement, ...]:
+    """Require one approval from each role that a different person can fill, or otherwise any two people."""
+    wanted = [RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)]
+    filled = set(fill_seats(wanted, people).values())
+    quorum = tuple(requirement for requirement in wanted if requirement.role in filled)
+    return quorum if len(quorum) > 1 else _ANY_TWO

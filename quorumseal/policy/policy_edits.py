@@ -1,0 +1,386 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Drafts an administrator's change to the policy.
+
+A draft combines the edited ``policy.toml``, the options of ``policy edit``, and pending key changes. Blocked
+keys are revoked unless the proposer unblocks them, and newly enrolled keys are added.
+
+Enrollments need care, because the coordinator issues invitations and can therefore enroll its own key under
+any name. To prevent it from taking over a signer's identity, an enrollment that is backed only by an
+invitation never replaces working keys, unless the proposer explicitly names that signer.
+"""
+
+from collections.abc import Mapping, Sequence, Set
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.frozen import Frozen, field, replace
+from quorumseal.kernel.policy import Action, RevokedKey, Rule
+from quorumseal.kernel.quorum import RoleRequirement
+from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_and_release_history import (
+    PolicyContext,
+    find_keys_of,
+    find_owners,
+    reuses_second_key,
+)
+from quorumseal.policy.policy_config import PolicyConfig
+from quorumseal.policy.proposal_builder import DraftBase, Keyring, draft, keyring_of
+from quorumseal.policy.proposal_checks import check_confirmed_keys
+from quorumseal.policy.report_types import PolicyError, invalid
+from quorumseal.policy.satisfiability import check_policy_config
+from quorumseal.replay.key_blocks import listed_keys
+from quorumseal.replay.policy_lookup import RELEASE_KEY
+from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.statements.notes import require_readable
+from quorumseal.statements.policy_settings import EVERYONE, KeyShareHolders
+
+DEFAULT_THEFT_MARGIN: Final = timedelta(days=7)
+"""How long before a key was blocked it is assumed to have been stolen, since thefts are noticed late.
+
+A later policy can move the time of a theft further back, but it can never move that time forward.
+"""
+
+
+class PolicyEditOptions(Frozen):
+    """The options of ``policy edit``, which are applied on top of the policy file."""
+
+    add: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """The signers to add, with their roles. An existing signer gains the roles."""
+    as_machines: bool = False
+    products: Mapping[str, str] = field(default_factory=dict)
+    """The products to add, each with the product whose rules it gets, or "" if all have the same rules."""
+    required_roles: frozenset[str] = frozenset()
+    """The roles whose approval every release rule must require."""
+    remove: frozenset[str] = frozenset()
+    revoke: frozenset[str] = frozenset()
+    """Fingerprints or signer names. A name selects all current and former keys except offline keys."""
+    unblock: frozenset[str] = frozenset()
+    """Names or fingerprints that select keys which are blocked but were not stolen."""
+    confirmed: frozenset[str] = frozenset()
+    """The fingerprints of new keys, which the proposer has obtained directly from the keys' owners."""
+    is_unattended: bool = False
+    """Whether the command runs with ``--yes``, so that no one will check the fingerprints on the screen."""
+    since: datetime | None = None
+    """When the revoked keys were stolen, if the proposer knows."""
+    renew: bool = False
+    renew_root: bool = False
+    holders: KeyShareHolders | None = None
+    """The new key share holders of the threshold release key, or None to keep the current holders."""
+    shipped_copies: Mapping[str, str] = field(default_factory=dict)
+    """The paths of the user's own copies of the old or new ``shipped.txt``, by their digests."""
+
+
+def draft_change(
+    config: PolicyConfig,
+    options: PolicyEditOptions,
+    enrollments: Sequence[Enrollment],
+    context: PolicyContext,
+    *,
+    at: datetime,
+) -> Proposal:
+    """Return an unsigned proposal for the policy that follows the current policy.
+
+    Args:
+        config: The contents of the edited ``policy.toml``.
+        options: Further changes from the command line.
+        enrollments: The pending enrollments, with verified signatures. The coordinator supplies them.
+        context: The policy history from the proposer's own copy of the log.
+        at: The current time.
+
+    Raises:
+        PolicyError: The options are invalid, the resulting policy could not work, or it is unclear which
+            enrolled keys belong to a signer.
+    """
+    state, config = context.state, _amend(config, options)
+    require_readable(state.settings)
+    old = keyring_of(state.policy)
+    unblocked = _unblocked_keys(options.unblock, context)
+    revoking = _keys_to_revoke(options.revoke, unblocked, old, context)
+    signing = {
+        name: tuple(key for key in keys if key.id not in revoking) for name, keys in old.signing.items()
+    }
+    agents = {name: key for name, key in old.agents.items() if key.id not in revoking}
+    losing_all_keys = (name for name in config.roles_of if old.signing.get(name) and not signing[name])
+    without_keys = {*config.without_keys, *losing_all_keys}
+    for name in config.roles_of:
+        if old.signing.get(name) and name in config.without_keys:
+            continue
+        if enrollment := _choose(name, enrollments, options, old, revoking, context):
+            _check_enrollment_confirmed(enrollment, signing.get(name, ()), agents.get(name), options)
+            signing[name] = _with_enrolled(
+                signing.get(name, ()), enrollment, has_lost=_has_lost(name, old, revoking)
+            )
+            if enrollment.agent_key is not None:
+                agents[name] = enrollment.agent_key
+            without_keys.discard(name)
+    # An expired policy cannot be adopted, so it is renewed automatically when keys have to be revoked.
+    has_expired = config.expires == state.policy.expires and config.expires <= at and bool(revoking)
+    expires = None if has_expired else config.expires
+    release_keys = tuple(key for key in config.release_keys if key.key.id not in revoking)
+    config = replace(config, without_keys=frozenset(without_keys), expires=expires, release_keys=release_keys)
+    config = _without_offline_keys(config, revoking)
+    try:
+        check_policy_config(config, is_first_policy=False)
+    except PolicyError as error:
+        error.revokes_blocked_keys = bool(revoking & state.blocked) and error.code == "policy.unworkable"
+        raise
+    keyring = replace(
+        old, signing=signing, agents=agents, revoked=_revoke(revoking, options.since, context, at)
+    )
+    keyring = replace(keyring, holders=options.holders or old.holders)
+    base = DraftBase(root=state.root, history=state.policy.lineage, seen=state.witness_state.head)
+    proposal = draft(
+        config, keyring, base, unblocks=unblocked - revoking, renews_root=options.renew_root, at=at
+    )
+    check_confirmed_keys(proposal, options.confirmed)
+    return proposal
+
+
+def assumed_theft_time(key_ids: Set[str], context: PolicyContext, *, at: datetime) -> datetime:
+    """Return the assumed time of a theft when ``--since`` is not given.
+
+    For blocked keys, the result depends only on the log, so all administrators draft the same revocation.
+    """
+    return min((context.blocked_at.get(key_id, at) for key_id in key_ids), default=at) - DEFAULT_THEFT_MARGIN
+
+
+def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
+    if unknown := options.remove - config.roles_of.keys():
+        raise invalid("remove_unknown_signer", name=min(unknown))
+    people, machines = (
+        {name: roles for name, roles in signers.items() if name not in options.remove}
+        for signers in (config.people, config.machines)
+    )
+    for name, roles in options.add.items():
+        table = machines if name in machines or options.as_machines else people
+        table[name] = table.get(name, frozenset()) | (roles - {EVERYONE})
+    accounts = tuple(
+        account for account in config.settings.accounts or () if account.name not in options.remove
+    )
+    targets = tuple(
+        replace(target, publisher=None, manual=None) if target.publisher in options.remove else target
+        for target in config.settings.targets or ()
+    )
+    return replace(
+        config,
+        settings=replace(config.settings, accounts=accounts or None, targets=targets or None),
+        rules=_amend_rules(config.rules, options),
+        people=people,
+        machines=machines,
+        without_keys=config.without_keys - options.remove,
+        root=config.root - options.remove,
+        offline_keys={name: keys for name, keys in config.offline_keys.items() if name not in options.remove},
+        witnesses=config.witnesses and config.witnesses - options.remove,
+        expires=None if options.renew else config.expires,
+    )
+
+
+def _amend_rules(rules: tuple[Rule, ...], options: PolicyEditOptions) -> tuple[Rule, ...]:
+    """Add the new products to the rules, and the required roles to the release rules.
+
+    A new product gets only approval rules. CI jobs, targets, and release keys give access to a repository, a
+    registry, or a key that other tools trust, so they never extend to a product unless someone says so.
+    """
+    products = {product for rule in rules for product in rule.products}
+    for name, like in options.products.items():
+        if name in products:
+            raise invalid("product_exists", name=name)
+        if like not in products and (like or any(not products <= rule.products for rule in rules)):
+            raise invalid("product_needs_model", name=name, products=products)
+        rules = tuple(
+            replace(rule, products=rule.products | {name}) if not like or like in rule.products else rule
+            for rule in rules
+        )
+    return tuple(
+        _require(rule, options.required_roles) if rule.action is Action.RELEASE else rule for rule in rules
+    )
+
+
+def _require(rule: Rule, roles: frozenset[str]) -> Rule:
+    missing = sorted(roles - {requirement.role for requirement in rule.quorum})
+    added = (RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in missing)
+    return replace(rule, quorum=(*rule.quorum, *added), veto=rule.veto.union(missing))
+
+
+def _without_offline_keys(config: PolicyConfig, revoking: Set[str]) -> PolicyConfig:
+    """Drop the offline keys that are being revoked, and any administrator who then has none left.
+
+    If that administrator stayed, their everyday keys would return to the root of trust. Thieves with two
+    laptops could then block the offline keys in order to get there.
+    """
+    kept = {
+        name: [key for key in keys if key.id not in revoking] for name, keys in config.offline_keys.items()
+    }
+    offline_keys = {name: tuple(keys) for name, keys in kept.items() if keys}
+    return replace(config, offline_keys=offline_keys, root=config.root - (kept.keys() - offline_keys.keys()))
+
+
+def _find_keys(selector: str, context: PolicyContext) -> set[str]:
+    """Return the IDs of all current and former keys that match a signer's name or a fingerprint."""
+    found = {key.id for name, key in context.owners.values() if selector in (name, fingerprint(key))}
+    if not found:
+        raise invalid("unknown_key", selector=selector)
+    return found
+
+
+def _is_name(selector: str, context: PolicyContext) -> bool:
+    return any(name == selector for name, _ in context.owners.values())
+
+
+def _unblocked_keys(selectors: Set[str], context: PolicyContext) -> frozenset[str]:
+    unblocked = set[str]()
+    for selector in sorted(selectors):
+        if not (blocked := _find_keys(selector, context) & context.state.blocked):
+            raise invalid("not_blocked", selector=selector)
+        # If one of a signer's keys reported another as stolen, the report came from either the owner or the
+        # thief. The log cannot tell which keys the thief has, so unblocking all of them would be unsafe.
+        if blocked & context.reported_stolen and _is_name(selector, context):
+            raise invalid("unblock_needs_fingerprint", name=selector)
+        unblocked |= blocked
+    return frozenset(unblocked)
+
+
+def _keys_to_revoke(
+    selectors: Set[str], unblocked: Set[str], old: Keyring, context: PolicyContext
+) -> frozenset[str]:
+    """Return the IDs of the keys to revoke: the blocked keys, the selected keys, and keys exposed with them.
+
+    A signer's primary key is on the same computer as their agent key, so revoking it revokes the agent key.
+    """
+    revoking = set(context.state.blocked - unblocked)
+    for selector in selectors:
+        revoking |= _find_keys(selector, context) - (
+            context.offline if _is_name(selector, context) else set()
+        )
+    for name, agent in old.agents.items():
+        if any(key.id in revoking for key in old.signing.get(name, ())[:1]):
+            revoking.add(agent.id)
+    return frozenset(revoking | _earlier_keys(revoking, context) if revoking else ())
+
+
+def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
+    """Return a victim's keys that were retired no later than one of the stolen keys.
+
+    A thief may have used one of the victim's retired keys and then had it replaced, or even revoked with a
+    time that is too late. Keys that outlived the stolen keys are excluded, because they may belong to the
+    replacement laptop. A passkey or offline key is on a separate device, so its theft affects no other key.
+    """
+    policy, listed_at = context.state.policy, context.listed_at
+    newest_stolen: dict[str, int] = {}
+    for key_id in (stolen & context.owners.keys()) - context.offline:
+        name, key = context.owners[key_id]
+        if name != RELEASE_KEY and not key.is_passkey:
+            newest_stolen[name] = max(listed_at[key_id][-1], newest_stolen.get(name, 0))
+    affected = ((key_id, name) for key_id, (name, _) in context.owners.items() if name in newest_stolen)
+    earlier = {key_id for key_id, name in affected if listed_at[key_id][-1] <= newest_stolen[name]}
+    return earlier - context.offline - listed_keys(policy, context.state.root)
+
+
+def _revoke(
+    revoking: Set[str], since: datetime | None, context: PolicyContext, at: datetime
+) -> tuple[RevokedKey, ...]:
+    """Return the new list of revoked keys. The cutoff of an already revoked key can only move earlier."""
+    if not revoking:
+        return context.state.policy.revoked_keys
+    good_until = {key.id: key.good_until for key in context.state.policy.revoked_keys}
+    head = context.head_before(since or assumed_theft_time(revoking, context, at=at), revoking)
+    for key_id in revoking:
+        good_until[key_id] = min(head, good_until.get(key_id, head), key=context.heads.index)
+    return tuple(RevokedKey(id=key_id, good_until=cutoff) for key_id, cutoff in good_until.items())
+
+
+def _has_lost(name: str, old: Keyring, revoking: Set[str]) -> bool:
+    return any(key.id in revoking for key in old.keys_of(name))
+
+
+def _choose(
+    name: str,
+    enrollments: Sequence[Enrollment],
+    options: PolicyEditOptions,
+    old: Keyring,
+    revoking: Set[str],
+    context: PolicyContext,
+) -> Enrollment | None:
+    """Return the pending enrollment whose keys should be listed for a signer, or None if there is none.
+
+    An enrollment qualifies if one of the signer's valid signing keys vouches for it. An enrollment by
+    invitation qualifies only if the signer is new, is named by ``--add``, or has lost keys. This function
+    never guesses between two enrollments, because the coordinator could then decide whose keys are listed.
+
+    An enrollment that reuses a second key is skipped, since it would make the whole proposal unacceptable. So
+    is one that would remove the second key from a listed key, unless the signer is named, because the
+    coordinator could replay it from the time before that key became hybrid.
+    """
+    pending = [enrollment for enrollment in enrollments if enrollment.name == name and enrollment.key]
+    if not pending:
+        return None
+    own, former = {key.id for key in old.keys_of(name)} - revoking, find_keys_of(context.history, name)
+    mentioned = {key.id for enrollment in pending for key in (*enrollment.keys, enrollment.voucher)}
+    known = find_owners(context.history, mentioned).keys()
+    is_named = name in options.add or name not in old.signing
+    had_agent = any(not key.is_passkey for key in former.values())
+    has_no_signing_key = bool(former) and not old.signing.get(name)
+    has_no_agent_key = had_agent and name not in old.agents
+    lacks_keys = _has_lost(name, old, revoking) or has_no_signing_key or has_no_agent_key
+    allowed = former.keys() if is_named else own
+    barred = {*revoking, *(key.id for key in old.revoked), *(known - allowed)}
+    hybrid = {key.id for key in old.keys_of(name) if key.is_hybrid and not is_named}
+    candidates: dict[tuple[Key, ...], Enrollment] = {}
+    for enrollment in pending:
+        is_downgrade = any(key.id in hybrid and not key.is_hybrid for key in enrollment.keys)
+        if is_downgrade or reuses_second_key(enrollment.keys, context):
+            continue
+        key_ids, voucher = {key.id for key in enrollment.keys}, enrollment.voucher
+        is_vouched = voucher in old.signing.get(name, ()) and voucher.id in own
+        is_invited = voucher.id not in known and (is_named or lacks_keys)
+        is_listed = {*enrollment.keys} <= {*old.keys_of(name)}
+        if (is_vouched or is_invited) and not key_ids & barred and not is_listed:
+            candidates[enrollment.keys] = enrollment
+    picked = [candidates[keys] for keys in candidates if options.confirmed & set(map(fingerprint, keys))] or [
+        *candidates.values()
+    ]
+    if len(picked) > 1 and (is_named or lacks_keys):
+        raise PolicyError("enrollment.several", "several_enrollments", name=name, keys=[*candidates])
+    return picked[0] if len(picked) == 1 else None
+
+
+def _check_enrollment_confirmed(
+    enrollment: Enrollment, current: tuple[Key, ...], agent: Key | None, options: PolicyEditOptions
+) -> None:
+    """Refuse to list keys with ``--yes`` if only the coordinator claims that they belong to the signer.
+
+    Every key in an enrollment has signed it, so one key that is known to be genuine vouches for the rest.
+    If the signer has or gains a hybrid key, a classical key alone cannot vouch for an agent's enrollment.
+    Otherwise, an attacker who forges classical signatures could enroll hybrid keys of their own.
+    """
+    if not options.is_unattended:
+        return
+    known = {key for key in enrollment.keys if fingerprint(key) in options.confirmed}
+    known |= {*current} & {enrollment.voucher, enrollment.key}
+    if not known:
+        raise PolicyError("enrollment.uncompared", "enrollment_unconfirmed", name=enrollment.name)
+    if agent is not None and agent == enrollment.agent_key:
+        known.add(agent)
+    involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *current, *filter(None, [agent])))
+    if enrollment.agent_key and involves_hybrid and not any(key.is_hybrid for key in known):
+        raise PolicyError("enrollment.uncompared", "enrollment_only_classical", name=enrollment.name)
+
+
+def _with_enrolled(current: tuple[Key, ...], enrollment: Enrollment, *, has_lost: bool) -> tuple[Key, ...]:
+    """Return a signer's keys after an enrollment, with the primary key first.
+
+    Spare keys remain listed when the primary key is rotated or lost. A key that is enrolled again with a new
+    second key replaces its old listing, so the old second key is no longer valid.
+    """
+    new = () if enrollment.key is None else (enrollment.key,)
+    enrolled = {key.id: key for key in new}
+    if enrollment.agent_key is None:  # This enrolls a passkey, which replaces only another passkey.
+        keys = (*(key for key in current if not key.is_passkey), *new)
+    elif enrollment.voucher in current and enrollment.is_spare:
+        keys = (*current, *new)
+    elif enrollment.voucher in current or any(key.id in enrolled for key in current) or has_lost:
+        keys = (*new, *(key for key in current if key != enrollment.voucher))
+    else:
+        keys = new
+    return tuple(dict.fromkeys(enrolled.get(key.id, key) for key in keys))[:MAX_KEYS_PER_SIGNER]

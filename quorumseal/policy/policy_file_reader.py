@@ -1,0 +1,289 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Parses ``policy.toml``. The comments in the template in ``policy_file_writer`` document the format."""
+
+import re
+from collections.abc import Callable, Iterable, Set
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import Final, TypeVar
+
+from quorumseal.errors import FormatError, InvalidKeyError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
+from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRequirement, count_seats
+from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
+from quorumseal.policy.defaults import (
+    DEFAULT_TEMPORARY_DURATION,
+    suggest_administrators,
+    suggest_root_threshold,
+)
+from quorumseal.policy.policy_config import PolicyConfig
+from quorumseal.policy.report_types import invalid
+from quorumseal.proofs.signatures.encodings import decode_base64
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.objects import text_format
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
+from quorumseal.proofs.strict_json.values import check_digest, check_name, truncate_to_milliseconds
+from quorumseal.statements.calendar import BusinessCalendar, read_duration
+from quorumseal.statements.policy_settings import EVERYONE, PolicySettings, Target
+from quorumseal.toml_settings import parse_toml
+
+MAX_POLICY_FILE_BYTES: Final = 1 << 20
+_TOP_LEVEL_KEYS: Final = (
+    *("organization", "people", "machines", "without_keys", "rule", "root", "witnesses", "release_key"),
+    *("demo", "expires", "settings", "sources", "jobs", "accounts", "targets", "calendar"),
+)
+_RULE_KEYS: Final = "action", "products", "requesters", "requester_counts", "quorum", "checks", "veto"
+_Read = TypeVar("_Read")
+
+
+def read_policy_config(
+    policy_file: str,
+    file_name: str = "policy.toml",
+    *,
+    current: PolicyConfig | None = None,
+    hybrid: Set[str] = frozenset(),
+) -> PolicyConfig:
+    """Parse the text of a ``policy.toml`` file. ``satisfiability`` checks whether the policy could work.
+
+    Args:
+        policy_file: The text of the file.
+        file_name: The name of the file, for error messages.
+        current: The policy that the file replaces. Whatever the file omits from ``[root]`` stays as it is
+            there, so that an edit neither creates a new root of trust nor drops offline keys by accident.
+            So does the ``shipped`` setting.
+        hybrid: The people who have hybrid keys. A first policy prefers them as its default administrators.
+
+    Raises:
+        PolicyError: The text is not valid TOML, or a setting is missing, unknown, or invalid.
+    """
+    try:
+        fields = FieldReader(parse_toml(policy_file, allow_dates=True))
+        config = _read_config(fields, current, hybrid)
+        fields.require_all_read()
+    except FormatError as error:
+        raise invalid("invalid_file", problem=(file_name, str(error.facts["detail"]))) from None
+    return config
+
+
+def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[str]) -> PolicyConfig:
+    fields.require_known(*_TOP_LEVEL_KEYS)
+    organisation = _parse(fields, "organization", check_name)
+    people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
+    without_keys = _names(fields, "without_keys")
+    rules = tuple(map(_read_rule, fields.objects("rule")))
+    root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
+    with_keys = {name: roles for name, roles in people.items() if name not in without_keys}
+    usual = current.root & people.keys() if current else suggest_administrators(with_keys, hybrid)
+    members = _names(root, "members", usual)
+    default = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
+    if current and members == current.root:
+        default = current.root_threshold
+    kept = {name: keys for name, keys in current.offline_keys.items() if name in members} if current else {}
+    settings = _read_settings(fields)
+    shipped = settings.shipped or (current.settings.shipped if current else None)
+    return PolicyConfig(
+        organisation=organisation,
+        people=people,
+        machines=machines,
+        without_keys=without_keys,
+        root=members,
+        root_threshold=_threshold(root, default, MAX_THRESHOLD),
+        offline_keys=_read_offline_keys(root.object("offline_keys")) if "offline_keys" in root else kept,
+        witnesses=_names(witnesses, "members") if "members" in witnesses else None,
+        witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
+        rules=rules,
+        release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
+        if "release_key" in fields
+        else (),
+        settings=replace(settings, shipped=shipped, drill="demo" in fields and fields.flag("demo")),
+        expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
+    )
+
+
+def _read_roles(table: FieldReader) -> dict[str, frozenset[str]]:
+    return {name: _names(table, name) - {EVERYONE} for name in sorted(_keys(table))}
+
+
+def _read_rule(fields: FieldReader) -> Rule:
+    fields.require_known(*_RULE_KEYS, "waivable", "duration")
+    action = fields.choice("action", Action)
+    quorum = fields.object("quorum")
+    checks = _table(fields, "checks")
+    needs = tuple(
+        RoleRequirement(
+            role=role,
+            threshold=quorum.integer(role, at_least=1, at_most=MAX_THRESHOLD),
+            checks=_names(checks, role),
+        )
+        for role in _keys(quorum)
+    )
+    if not 1 <= len(needs) <= MAX_ROLES_PER_QUORUM:
+        raise FormatError(f"{quorum.where} must name 1 to {MAX_ROLES_PER_QUORUM} roles")
+    for role in checks.names():
+        if role not in quorum:
+            raise FormatError(f"{checks.path(role)}: this role is not in the quorum")
+    rule = Rule(
+        action=action,
+        products=_names(fields, "products"),
+        requesters=_names(fields, "requesters", {EVERYONE}),
+        requester_counts="requester_counts" in fields and fields.flag("requester_counts"),
+        quorum=needs,
+        veto=_names(fields, "veto"),
+        waivable=_names(fields, "waivable"),
+        lasts=_read_rule_duration(fields, action),
+    )
+    if not rule.products:
+        raise FormatError(f"{fields.path('products')} must name a product")
+    if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
+        raise FormatError(f"{quorum.where} must require two approvals, or one person could {action} alone")
+    return rule
+
+
+def _read_release_key(fields: FieldReader) -> ReleaseKey:
+    fields.require_known("key", "products")
+    listed = ReleaseKey(key=_parse(fields, "key", _read_ssh_line), products=_names(fields, "products"))
+    if not listed.products:
+        raise FormatError(f"{fields.path('products')} must name a product")
+    return listed
+
+
+def _read_ssh_line(line: str) -> Key:
+    with suppress(IndexError, ValueError, InvalidKeyError):
+        if (key := PublicKey.from_ssh(decode_base64(line.split()[1]))).is_plain:
+            return Key.of(key)
+    raise FormatError("expected an Ed25519 or P-256 public key in the format that ssh-add -L prints")
+
+
+def _read_offline_keys(table: FieldReader) -> dict[str, tuple[Key, ...]]:
+    for name in _keys(table):
+        if not 1 <= len(table.texts(name)) <= MAX_KEYS_PER_SIGNER:
+            raise FormatError(f"{table.path(name)} must list 1 to {MAX_KEYS_PER_SIGNER} keys")
+    return {name: tuple(_parse_all(table, name, _read_offline_key)) for name in table.names()}
+
+
+def _read_offline_key(text: str) -> Key:
+    """Parse an OpenSSH public key, which is followed by the digest of its second key if it is hybrid."""
+    line, _, second = text.partition(" mldsa44=")
+    with suppress(IndexError, ValueError, InvalidKeyError, FormatError):
+        key = Key.of(PublicKey.from_ssh(decode_base64(line.split()[1])))
+        return replace(key, mldsa44=check_digest(second) if second else None)
+    raise FormatError('expected a public key as "quorumseal key offline" prints it')
+
+
+def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None:
+    if "duration" not in fields:
+        return DEFAULT_TEMPORARY_DURATION if action.is_temporary else None
+    if not action.is_temporary:
+        raise FormatError(f"{fields.path('duration')}: only break-glass and hold rules can have a duration")
+    lasts = _parse(fields, "duration", _read_duration)
+    if not timedelta(0) < lasts <= MAX_TEMPORARY_TIME:
+        raise fields.invalid_field("duration", f"at most {MAX_TEMPORARY_TIME.days}d")
+    return lasts
+
+
+def _read_settings(document: FieldReader) -> PolicySettings:
+    """Convert the settings to their signed JSON form, so that the policy's own parser validates them."""
+    fields, signed = _table(document, "settings"), PolicySettings().to_json()
+    for name in ("deadline", "max_extensions", "break_glass_per_quarter", "status_url", "shipped"):
+        if name in fields:
+            signed[name] = fields.value(name)
+    if "approval_order" in fields:
+        signed["turns"] = [*_parse_all(fields, "approval_order", check_name)]
+    for name in ("veto_window", "report_within"):
+        if name in fields:
+            signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
+    sources = _table(document, "sources")
+    if products := sorted(_keys(sources)):
+        signed["sources"] = [{"product": name, "repository": sources.text(name)} for name in products]
+    if jobs := _read_jobs(_table(document, "jobs")):
+        signed["jobs"] = jobs
+    if accounts := _read_accounts(_table(document, "accounts")):
+        signed["accounts"] = accounts
+    targets = _table(document, "targets")
+    if names := sorted(_keys(targets)):
+        signed["targets"] = [_read_target(name, targets.object(name)).to_json() for name in names]
+    calendar = _table(document, "calendar")
+    given = {name: calendar.value(name) for name in calendar.names()}
+    calendar = FieldReader({**BusinessCalendar().to_json(), **given}, calendar.where)
+    settings = replace(
+        PolicySettings.read(FieldReader(signed, fields.where)), calendar=BusinessCalendar.read(calendar)
+    )
+    calendar.require_all_read()
+    return settings
+
+
+def _read_jobs(table: FieldReader) -> list[JsonValue]:
+    jobs = {product: table.object(product) for product in sorted(_keys(table))}
+    names = "machine", "issuer", "repository", "repository_id", "workflow"
+    for job in jobs.values():
+        job.require_known("provider", *names)
+    return [
+        {"product": product, "forge": job.text("provider"), **{name: job.text(name) for name in names}}
+        for product, job in jobs.items()
+    ]
+
+
+def _read_target(name: str, fields: FieldReader) -> Target:
+    flags = "manual", "break_glass", "tags_start_requests"
+    fields.require_known("product", "files", "staging", "location", "publisher", *flags)
+    given = {setting: fields.value(setting) for setting in fields.names()}
+    target = Target.read(FieldReader({"files": [], **given, "name": name}, fields.where))
+    # A setting that is false is omitted, so that each target has only one signed form.
+    return replace(
+        target,
+        manual=target.manual or None,
+        break_glass=target.break_glass or None,
+        tags_start_requests=target.tags_start_requests or None,
+    )
+
+
+def _read_accounts(table: FieldReader) -> list[JsonValue]:
+    hosts = {host: table.object(host) for host in sorted(table.names())}
+    return [
+        {"host": host, "name": name, "number": people.text(name)}
+        for host, people in hosts.items()
+        for name in sorted(_keys(people))
+    ]
+
+
+def _read_duration(text: str) -> timedelta:
+    span = read_duration(text)
+    if not isinstance(span, timedelta):
+        raise FormatError("business time is not allowed here, so write a duration like 10m, 12h, or 3d")
+    return span
+
+
+def _read_expiry(text: str) -> datetime:
+    if not re.fullmatch(r"2\d{3}-\d\d-\d\dT.*[+-]\d\d:\d\d", text):
+        raise FormatError("write a date like 2027-12-31, without quotes")
+    try:
+        return truncate_to_milliseconds(datetime.fromisoformat(text))
+    except ValueError:
+        raise FormatError("there is no such date") from None
+
+
+def _table(fields: FieldReader, name: str) -> FieldReader:
+    return fields.object(name) if name in fields else FieldReader({}, fields.path(name))
+
+
+def _threshold(table: FieldReader, default: int, maximum: int) -> int:
+    return table.integer("threshold", at_least=1, at_most=maximum) if "threshold" in table else default
+
+
+def _keys(table: FieldReader) -> list[str]:
+    return [_parse(FieldReader({name: name}, table.where), name, check_name) for name in table.names()]
+
+
+def _names(fields: FieldReader, name: str, default: Iterable[str] = ()) -> frozenset[str]:
+    return frozenset(_parse_all(fields, name, check_name) if name in fields else default)
+
+
+def _parse_all(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> list[_Read]:
+    return [_parse(FieldReader({name: text}, fields.where), name, parse) for text in fields.texts(name)]
+
+
+def _parse(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> _Read:
+    parsed: _Read = text_format(parse).read(fields, name)
+    return parsed

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds weak points in a valid policy, such as a person without whom nothing can be released.
+
+These warnings never prevent signing. Policies that cannot work at all are rejected by ``satisfiability``.
+"""
+
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.kernel.policy import Action, Policy, Root, Rule
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.policy.defaults import MIN_PEOPLE_IN_LARGE_TEAM, max_default_threshold, members_by_role
+from quorumseal.policy.policy_config import offline_keys_of, witnesses_of
+from quorumseal.policy.report_types import PolicyNotice, notice
+from quorumseal.policy.satisfiability import (
+    can_reach_quorum,
+    indispensable_approvers,
+    requesters_needed_to_approve,
+    rules_for,
+)
+from quorumseal.statements.policy_settings import PUBLISHERS
+from quorumseal.suggestions import find_suggestion
+
+RENEWAL_NOTICE: Final = timedelta(days=60)
+"""How long before a policy expires the warnings about its expiry begin."""
+MAX_COMPARED_ROLES: Final = 32
+"""Limits the search for misspelled roles, which could take hours in a hostile policy with many roles."""
+
+
+def find_warnings(root: Root, policy: Policy, *, at: datetime) -> list[PolicyNotice]:
+    """Return the warnings about a policy without duplicates, starting with the most serious."""
+    warnings = [
+        *([notice("expires_soon", expires=policy.expires)] if policy.expires - at <= RENEWAL_NOTICE else []),
+        *_administrator_warnings(root, policy),
+        *_rule_warnings(policy),
+        *find_unused_roles(root, policy),
+        *_break_glass_warnings(policy),
+    ]
+    if len(policy.log.witnesses) == policy.log.threshold:
+        warnings.append(notice("every_witness_required", names=witnesses_of(policy).names))
+    return [warning for index, warning in enumerate(warnings) if warning not in warnings[:index]]
+
+
+def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
+    """Warn about each role that no rule mentions, because its members may believe that releases need them.
+
+    A role is only a label, and gets no warning, if its members are all the people, exactly the
+    administrators, or machine signers that are witnesses.
+    """
+    used = {role for rule in policy.rules for role in (*rule.requesters, *rule.veto)} | {PUBLISHERS}
+    used |= {requirement.role for rule in policy.rules for requirement in rule.quorum}
+    groups = policy.persons, {signer.name for signer in root.signers}
+    machine_witnesses = set(witnesses_of(policy).names) - policy.persons
+    unused = [
+        (role, names)
+        for role, names in members_by_role({signer.name: signer.roles for signer in policy.signers}).items()
+        if not (role in used or set(names) in groups or machine_witnesses.issuperset(names))
+    ]
+    for role, names in unused[:MAX_COMPARED_ROLES]:
+        if similar := find_suggestion(role, sorted(used)[:MAX_COMPARED_ROLES]):
+            yield notice("misspelled_role", role=role, names=names, similar=similar)
+        else:
+            yield notice("unused_role", role=role, names=names)
+
+
+def irreplaceable_administrators(root: Root) -> list[str]:
+    """Return the administrators who have a single key, without which the policy could never change again."""
+    with_keys = [signer for signer in root.signers if signer.keys]
+    are_all_required = len(with_keys) <= count_seats(root.quorum)
+    return [signer.name for signer in with_keys if are_all_required and len(signer.keys) == 1]
+
+
+def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
+    threshold = count_seats(root.quorum)
+    members = {signer.name for signer in root.signers}
+    if threshold == 1:
+        yield notice("single_administrator")
+    offline, irreplaceable = offline_keys_of(root, policy), irreplaceable_administrators(root)
+    if irreplaceable:
+        command = "key offline FILE" if offline.keys() & irreplaceable else "key rotate --spare"
+        yield notice("no_spare_keys", names=irreplaceable, command=command)
+    if offline and len(members - offline.keys()) >= threshold:
+        yield notice("everyday_keys_administer", names=members - offline.keys())
+    if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
+        roles_of = {signer.name: signer.roles for signer in policy.signers if signer.name in members}
+        for role, names in members_by_role(roles_of).items():
+            if threshold <= len(names) < len(members):
+                yield notice("one_role_administers", role=role)
+    largest = max((count_seats(rule.quorum) for rule in policy.rules), default=0)
+    if threshold < min(largest, max_default_threshold(len(members))):
+        yield notice("low_administrator_threshold", threshold=threshold, approvals=largest)
+
+
+def _rule_warnings(policy: Policy) -> Iterator[PolicyNotice]:
+    with_keys = [signer for signer in policy.signers if signer.keys]
+    for rule in policy.rules:
+        if not can_reach_quorum(rule, with_keys):
+            yield notice("too_few_keys", rule=rule)
+        elif names := requesters_needed_to_approve(rule, with_keys):
+            yield notice("requester_needed", names=names, rule=rule)
+        elif rule.action is Action.RELEASE and (names := indispensable_approvers(rule, with_keys)):
+            yield notice("indispensable_approvers", names=names, products=rule.products)
+    for rule in rules_for(Action.RELEASE, policy.rules):
+        if products := {name for name in rule.products if policy.find_rule(Action.REVOKE, name) is None}:
+            yield notice("no_revoke_rule", products=products)
+
+
+def _break_glass_warnings(policy: Policy) -> Iterator[PolicyNotice]:
+    for rule in rules_for(Action.BREAK_GLASS, policy.rules):
+        for full in rules_for(Action.RELEASE, policy.rules):
+            if not full.products & rule.products:
+                continue
+            if _people_needed(rule) >= _people_needed(full):
+                yield notice("break_glass_no_easier", approvals=count_seats(rule.quorum))
+            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(full.quorum):
+                yield notice("break_glass_by_one_role", products=rule.products)
+
+
+def _people_needed(rule: Rule) -> int:
+    """Count the approvers, plus the requester if the requester cannot be an approver."""
+    return count_seats(rule.quorum) + (not rule.requester_counts)

@@ -1,0 +1,293 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Collects what a policy administrator needs to know before signing a proposal.
+
+A review assumes that the proposal has already passed ``proposal_checks``. Besides the differences, it reports
+effects that are not obvious from them, such as the releases that become invalid when a key is revoked.
+"""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.signers import Key
+from quorumseal.policy.key_and_release_history import UNKNOWN_OWNER, PolicyContext, find_owners
+from quorumseal.policy.key_share_holders import find_holder_warnings
+from quorumseal.policy.policy_config import SignerThreshold, offline_keys_of
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_warnings import find_warnings
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.report_types import PolicyChange, PolicyNotice, notice
+from quorumseal.policy.retirement import describe_retirement, is_retirement
+from quorumseal.proofs.signatures.dsse import Signature
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.policy_settings import (
+    PolicySettings,
+    agent_keys_of,
+    blocks_of,
+    products_of,
+    settings_of,
+    unblocks_of,
+)
+
+
+class ProposalReview(Frozen):
+    """The changes that a proposal makes, and their effects."""
+
+    differences: tuple[PolicyChange, ...]
+    consequences: tuple[PolicyNotice, ...]
+    """Expected effects of adopting the proposal, such as the interruption of open requests."""
+    warnings: tuple[PolicyNotice, ...]
+    unknowns: tuple[PolicyNotice, ...]
+    """Questions that Quorumseal cannot answer, so the signer has to ask another person."""
+    invalidated: tuple[str, ...]
+    """The releases that become invalid because they depend on a revoked key, as ``PRODUCT@VERSION``."""
+    unproven: tuple[str, ...]
+    """The invalidated releases that the log dates before the theft, but without evidence for that date."""
+    signed_by: tuple[str, ...]
+    """The current administrators who have already signed the whole proposal."""
+
+
+def review_change(
+    proposal: Proposal, context: PolicyContext, *, since: datetime | None = None, at: datetime
+) -> ProposalReview:
+    """Review a proposal whose signatures have already been verified.
+
+    ``since`` is the time at which the revoked keys were stolen, if it is known. Warnings that also apply to
+    the current policy are omitted, so that the new warnings stand out.
+    """
+    state, policy, retires = context.state, proposal.policy, is_retirement(proposal, context)
+    if retires:  # The restated cutoffs of the revoked keys cover the same releases, so they are no change.
+        policy = replace(policy, revoked_keys=state.policy.revoked_keys)
+    root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
+    invalidated = tuple(committed_at)
+    unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
+    existing_warnings = find_warnings(state.root, state.policy, at=at)
+    changed = {key.id for key in {*state.policy.revoked_keys} ^ {*policy.revoked_keys}}
+    owners = find_owners(context.history, changed | unblocks_of(policy))
+    return ProposalReview(
+        differences=compare_policies(state.root, state.policy, root, policy, owners),
+        consequences=(
+            *_revocation_effects(policy, context),
+            *_log_effects(proposal, context),
+            *_new_product_effects(state.policy, policy),
+        ),
+        warnings=(
+            *(describe_retirement(proposal, context) if retires else ()),
+            *([notice("releases_invalidated", releases=invalidated)] if invalidated else []),
+            *([notice("releases_unproven", releases=unproven)] if unproven else []),
+            *_warn_of_lost_bundles(policy, context, at),
+            *_warn_of_suspect_keys(policy, context),
+            *_warn_of_keys_added_since_theft(policy, context),
+            *_warn_of_lost_hybrid_keys(root, policy, state),
+            *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
+            *find_holder_warnings(state.policy, policy, context.history),
+            *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
+        ),
+        unknowns=tuple(_unknowns(root, policy, state)),
+        invalidated=invalidated,
+        unproven=unproven,
+        signed_by=sponsors_of(proposal, state),
+    )
+
+
+def _new_product_effects(old: Policy, new: Policy) -> Iterator[PolicyNotice]:
+    """Say what a new product lacks that another product has, since it inherits nothing except rules."""
+    settings = found if isinstance(found := settings_of(new), PolicySettings) else PolicySettings()
+    having = {
+        "CI job": {job.product for job in settings.jobs or ()},
+        "target": {target.product for target in settings.targets or ()},
+        "release key": {product for key in new.release_keys for product in key.products},
+        "required source repository": {source.product for source in settings.sources or ()},
+    }
+    for product in sorted(products_of(new) - products_of(old)):
+        if missing := [what for what, products in having.items() if products and product not in products]:
+            yield notice("product_starts_without", product=product, missing=missing)
+
+
+def sponsors_of(proposal: Proposal, state: LogState) -> tuple[str, ...]:
+    """Return the proposal's sponsors: the current administrators who have signed all of its documents.
+
+    A proposed root of trust can list any key under any name. A signature on the policy alone would therefore
+    let an attacker pose as an administrator, so the same name must have signed with a current key too.
+    """
+    names = _signer_names(proposal.root or state.root, proposal.policy_signatures)
+    if proposal.root is not None:
+        names &= _signer_names(state.root, proposal.root_signatures)
+    return tuple(sorted(names))
+
+
+def blocked_signers_of(proposal: Proposal, state: LogState) -> list[str]:
+    """Return the administrators who signed a proposal with a blocked key, which may have been stolen."""
+    signatures = (*proposal.root_signatures, *proposal.policy_signatures)
+    blocked = [signature for signature in signatures if signature.keyid in state.blocked]
+    return sorted(_signer_names(state.root, blocked) | _signer_names(proposal.root or state.root, blocked))
+
+
+def missing_signatures(proposal: Proposal, state: LogState) -> list[SignerThreshold]:
+    """Return how many signatures a proposal still needs, and who can provide them.
+
+    There can be two requirements, because the current administrators sign a new root of trust, and the new
+    administrators sign the policy. A requirement is omitted if satisfying the other one also satisfies it.
+    Administrators whose keys are all blocked are named only if too few others remain.
+    """
+    awaited = set(awaited_signers(proposal, state))
+    documents = [(proposal.root or state.root, proposal.policy_signatures)]
+    if proposal.root is not None:
+        documents.append((state.root, proposal.root_signatures))
+    required = set()
+    for root, signatures in documents:
+        unsigned = awaited - _signer_names(root, signatures)
+        candidates = [signer for signer in root.signers if signer.name in unsigned]
+        unblocked = [signer for signer in candidates if {key.id for key in signer.keys} - state.blocked]
+        if (missing := count_seats(root.quorum) - len(signatures)) > 0:
+            signers = unblocked if len(unblocked) >= missing else candidates
+            required.add((missing, frozenset(signer.name for signer in signers)))
+    return [
+        SignerThreshold(threshold=missing, names=tuple(sorted(names)))
+        for missing, names in required
+        if not any(more >= missing and fewer <= names for more, fewer in required - {(missing, names)})
+    ]
+
+
+def _signer_names(root: Root, signatures: Sequence[Signature]) -> set[str]:
+    ids = {signature.keyid for signature in signatures}
+    return {signer.name for signer in root.signers if any(key.id in ids for key in signer.keys)}
+
+
+def _newly_revoked(policy: Policy, context: PolicyContext) -> dict[int, list[str]]:
+    """Group the owners of newly revoked keys by the number of outcomes for which the keys remain valid."""
+    owners: dict[int, list[str]] = {}
+    for key in policy.revoked_keys:
+        if key not in context.state.policy.revoked_keys and key.id not in context.offline:
+            owner = context.owners[key.id][0] if key.id in context.owners else UNKNOWN_OWNER
+            owners.setdefault(context.heads.index(key.good_until), []).append(owner)
+    return owners
+
+
+def _commits_of(outcomes: Sequence[Outcome], context: PolicyContext) -> list[StoredEntry]:
+    """Return the outcomes' commit entries, except for those that were lost with an earlier log."""
+    return [context.commits[outcome.commit] for outcome in outcomes if outcome.commit in context.commits]
+
+
+def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Report the point in the log after which the signatures of each newly revoked key are invalid."""
+    for count, owners in sorted(_newly_revoked(policy, context).items()):
+        if count == 0:
+            yield notice("revoked_entirely", owners={*owners})
+        for last in _commits_of(context.outcomes[:count], context)[-1:]:
+            request = load_ceremony(context.history, last.entry.ceremony or "").request
+            yield notice("revoked_after", owners={*owners}, request=request, at=last.entry.at)
+
+
+def _invalidated_releases(policy: Policy, context: PolicyContext, at: datetime) -> dict[str, datetime]:
+    """Return the releases that a policy would invalidate, with the log's date for each commit entry."""
+    state, counts = context.state, _newly_revoked(policy, context)
+    affected = _commits_of(context.outcomes[min(counts) :], context) if counts else []
+    new_state = replace(state, witness_state=replace(state.witness_state, policy=policy))
+    return {
+        f"{ceremony.request.product}@{ceremony.request.version}": ceremony.chain[-1].entry.at
+        for ceremony in (load_ceremony(context.history, stored.entry.ceremony or "") for stored in affected)
+        if ceremony.request.action.releases
+        and validity_of(ceremony, new_state, context.history, at=at).condition is Validity.REVOKED_KEY
+        and validity_of(ceremony, state, context.history, at=at).condition is not Validity.REVOKED_KEY
+    }
+
+
+def _warn_of_lost_bundles(policy: Policy, context: PolicyContext, at: datetime) -> Iterator[PolicyNotice]:
+    """Warn about commit entries that still await a cosignature when their witnesses or log key change."""
+    pending = context.state.cosignatures
+    remaining = {commit.request for commit in pending.with_log(context.state.policy.log, policy.log).commits}
+    lost = (commit for commit in pending.commits if commit.request not in remaining and at < commit.until)
+    requests = (load_ceremony(context.history, commit.request).request for commit in lost)
+    if releases := [f"{request.product}@{request.version}" for request in requests]:
+        yield notice("bundles_lost", releases=releases)
+
+
+def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Warn about a victim's remaining keys that a thief could have enrolled by using the stolen key."""
+    before, after = keyring_of(context.state.policy), keyring_of(policy)
+    for count, victims in sorted(_newly_revoked(policy, context).items()):
+        last_good = [logged.position for logged in _commits_of(context.outcomes[:count], context)[-1:]]
+        for name in sorted(after.signing.keys() & victims):
+            joined = min(
+                context.listed_at[key][0] for key, (owner, _) in context.owners.items() if owner == name
+            )
+            for key in after.keys_of(name):
+                if key in before.keys_of(name) and context.listed_at[key.id][0] > max([joined, *last_good]):
+                    yield notice("key_added_since_theft", name=name, key=key)
+
+
+def _warn_of_lost_hybrid_keys(root: Root, policy: Policy, state: LogState) -> Iterator[PolicyNotice]:
+    """Warn about signers who lose a second key, or who exchange a hybrid key for a classical key."""
+
+    def keys_in(root: Root, policy: Policy) -> set[tuple[str, Key]]:
+        agents = {(agent.name, agent.key) for agent in agent_keys_of(policy)}
+        return agents | {
+            (signer.name, key) for signer in (*root.signers, *policy.signers) for key in signer.keys
+        }
+
+    before, after = keys_in(state.root, state.policy), keys_in(root, policy)
+    losing = {name for name, key in before - after if key.is_hybrid}
+    if names := losing & {name for name, key in after - before if not key.is_hybrid}:
+        yield notice("hybrid_key_lost", names=names)
+
+
+def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
+    state, inherited = context.state, len(proposal.inherited)
+    if is_retirement(proposal, context):
+        yield notice("new_log_retires", inherited=inherited, retired=len(context.outcomes) - inherited)
+    elif proposal.policy.log.origin != state.policy.log.origin:
+        yield notice("new_log", inherited=inherited)
+    if requests := [ceremony.request for ceremony in state.open_ceremonies.values()]:
+        releases = [f"{request.product}@{request.version}" for request in requests]
+        yield notice("requests_interrupted", releases=releases)
+
+
+def owners_of_unseen_blocks(policy: Policy, context: PolicyContext) -> set[str]:
+    """Return the owners of the keys that a new log would block, although this copy has no such block.
+
+    The block may come from the other side of a split view. The coordinator could also have invented it, so
+    that the next policy revokes an innocent key. Only a person can find out which of these is true.
+    """
+    unseen = blocks_of(policy) - context.state.blocked
+    owners = find_owners(context.history, unseen)
+    return {owners[key_id][0] if key_id in owners else UNKNOWN_OWNER for key_id in unseen}
+
+
+def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Warn about unseen blocks, blocked keys that are not revoked, and former keys that are listed again."""
+    state, history = context.state, context.history
+    if owners := owners_of_unseen_blocks(policy, context):
+        yield notice("blocks_unseen", owners=owners)
+    if owners := {owner for owner, _ in find_owners(history, unresolved_blocks(policy, state)).values()}:
+        yield notice("blocked_keys_not_revoked", owners=owners)
+    before, after = keyring_of(state.policy), keyring_of(policy)
+    for name in after.signing:
+        for key in after.keys_of(name):
+            if all(key.id != own.id for own in before.keys_of(name)):
+                for former_owner, _ in find_owners(history, {key.id}).values():
+                    yield notice("key_reused", name=name, former_owner=former_owner, key=key)
+
+
+def new_offline_keys(root: Root, policy: Policy, state: LogState) -> list[tuple[str, Key]]:
+    """Return the offline keys that a proposed root and policy add, each with the name of its owner."""
+    old, new = offline_keys_of(state.root, state.policy), offline_keys_of(root, policy)
+    return [(name, key) for name, keys in new.items() for key in keys if key not in old.get(name, ())]
+
+
+def _unknowns(root: Root, policy: Policy, state: LogState) -> Iterator[PolicyNotice]:
+    before, after = keyring_of(state.policy), keyring_of(policy)
+    names = {name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))}
+    if names := names | {name for name, _ in new_offline_keys(root, policy, state)}:
+        yield notice("confirm_new_keys", names=sorted(names))
+    if unblocks_of(policy):
+        yield notice("confirm_unblocked_keys")
+    if before.log_key != after.log_key:
+        yield notice("confirm_log_change")

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Drafts and checks an administrator's proposal for a new log, which can retire old releases.
+
+A new log inherits a list of outcomes (specification rule W5). Leaving old releases and ended holds out of
+that list makes the status file smaller, and consumers keep their trust files. Because the list changes, so
+does its hash chain, and the cutoff (``good_until``) of each revoked key must be restated.
+
+A malicious proposer could use this to drop a revocation, to reorder or invent outcomes, or to move a cutoff
+so that a thief's release becomes valid. Every signer therefore takes only the set of retired outcomes from a
+proposal, drafts the proposal again from their own replica, and requires the same bytes.
+"""
+
+from collections.abc import Iterator, Set
+from datetime import datetime
+from itertools import accumulate
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.entries import Entry, heads_of
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.report_types import PolicyError, PolicyNotice, invalid, notice, unsafe
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.earlier_releases import find_unlisted_gap, list_earlier_releases
+from quorumseal.replay.policy_lookup import all_policies
+from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.policy_settings import products_of, require_settings
+from quorumseal.suggestions import did_you_mean
+
+MAX_NAMED_RELEASES: Final = 19
+"""How many of each product's retired releases a review names."""
+
+
+def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> set[str]:
+    """Return the commit digests of the releases and ended holds that the log dates before a given time.
+
+    Args:
+        context: The history from the proposer's own copy of the log.
+        before: The cutoff time. An inherited outcome whose entries were lost gets the time at which the
+            current log started.
+        keep: The products, and the releases as ``PRODUCT@VERSION``, that are not retired.
+
+    Raises:
+        PolicyError: A name in ``keep`` is unknown, nothing is selected, or the policy must be renewed first.
+    """
+    state, history, kept = context.state, context.history, set[str]()
+    for name in sorted(keep):
+        if not (commits := history.find(index_keys.released(*name.split("@", 1)))):
+            raise invalid("keep_unknown", name=name, suggestion=did_you_mean(name, products_of(state.policy)))
+        kept.update(stored.entry.digest for stored in commits)
+    started_at = history.find(index_keys.LOGS, newest=1)[0].entry.at
+    times = {digest: stored.entry.at for digest, stored in context.commits.items()}
+    old = {outcome.commit for outcome in context.outcomes if times.get(outcome.commit, started_at) < before}
+    selected = old - kept
+    # W5 keeps every outcome since the last policy entry, because no administrator has signed for those yet.
+    unsettled = context.outcomes[context.heads.index(state.witness_state.settled) :]
+    if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
+        raise PolicyError("policy.renew_first", "renew_first")
+    if not (retired := selected & _retirable(context)):
+        raise invalid("nothing_to_retire", before=before)
+    return retired
+
+
+def _retirable(context: PolicyContext) -> set[str]:
+    """Return the releases and ended holds that precede the last policy entry."""
+    witness_state = context.state.witness_state
+    return {
+        outcome.commit
+        for outcome in context.outcomes[: context.heads.index(witness_state.settled)]
+        if not (outcome.revocation and outcome.revocation.is_active_at(witness_state.at))
+    }
+
+
+def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at: datetime) -> Proposal:
+    """Draft a copy of the current policy that starts a new log without the ``retired`` commits."""
+    state = context.state
+    policy = draft_log_change(
+        state, context.history, origin=origin, log_key=state.policy.log.key, at=at
+    ).policy
+    inherited = tuple(outcome for outcome in context.outcomes if outcome.commit not in retired)
+    # Each old head maps to the new head after the last retained outcome that the old head covered.
+    counts = accumulate((outcome.commit not in retired for outcome in context.outcomes), initial=0)
+    heads = heads_of(inherited)
+    restated = {head: heads[count] for head, count in zip(context.heads, counts, strict=True)}
+    revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
+    # New agents trust the list to be complete, so an administrator who may lack releases must not sign one.
+    has_no_list = find_unlisted_gap(context.history)
+    digest = None if has_no_list else list_earlier_releases(context.history).digest_for(origin)
+    notes = replace(require_settings(policy), earlier_releases=digest).to_json()
+    policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys, notes=notes)
+    return Proposal(policy_payload=write_payload(policy), inherited=inherited)
+
+
+def is_retirement(proposal: Proposal, context: PolicyContext) -> bool:
+    """Return whether a proposal starts a new log that does not inherit exactly the known outcomes."""
+    is_new_log = proposal.policy.log.origin != context.state.policy.log.origin
+    return is_new_log and proposal.inherited != context.outcomes
+
+
+def _retired_by(proposal: Proposal, context: PolicyContext) -> set[str]:
+    return _retirable(context) - {outcome.commit for outcome in proposal.inherited}
+
+
+def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:
+    """Reject a new log unless it only retires releases and ended holds, and possibly renews the policy."""
+    policy = proposal.policy
+    allowed = draft_new_log(context, _retired_by(proposal, context), origin=policy.log.origin, at=at)
+    # A new log key means recovery from data loss, which must keep everything that this replica knows.
+    if proposal.inherited != allowed.inherited or policy.log.key != allowed.policy.log.key:
+        raise unsafe("new_log_differs")
+    if proposal.policy_payload != write_payload(replace(allowed.policy, expires=policy.expires)):
+        raise unsafe("retirement_changes_more")
+
+
+def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Report, for each product, how many releases a checked proposal retires, and name the newest of them.
+
+    Naming the newest keeps a proposer from hiding a current release among thousands of old releases. Every
+    older release that is kept is named too, so the report identifies the retired releases exactly.
+    """
+    history, retired = context.history, _retired_by(proposal, context)
+    inherited = {outcome.commit for outcome in proposal.inherited}
+
+    def versions_of(commits: list[Entry]) -> list[str]:
+        return [load_ceremony(history, entry.ceremony or "").request.version for entry in reversed(commits)]
+
+    rules = (rule for logged in all_policies(history) for rule in logged.policy.rules)
+    for product in sorted({product for rule in rules for product in rule.products}):
+        commits = [stored.entry for stored in history.find(index_keys.released(product))]
+        if entries := [entry for entry in commits if entry.digest in retired]:
+            versions = versions_of(entries[-MAX_NAMED_RELEASES:])
+            versions += [f"{older:,} more"] if (older := len(entries) - len(versions)) else []
+            yield notice(
+                "releases_retired", product=product, count=len(entries), at=entries[-1].at, versions=versions
+            )
+            kept = [entry for entry in commits[: commits.index(entries[-1])] if entry.digest in inherited]
+            if kept:
+                yield notice("older_kept", product=product, versions=versions_of(kept))
+            else:
+                yield notice("no_older_kept", product=product)
+    if unknown := retired - context.commits.keys():
+        yield notice("unknown_retired", count=len(unknown))

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The statement in which a release key vouches that platform-signed files derive from approved files.
+
+This statement is an extension, and is not part of version 1 of the signed format.
+"""
+
+from collections.abc import Sequence
+
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.documents import (
+    MAX_DOCUMENT_BYTES,
+    Predicate,
+    Subject,
+    check_canonical,
+    read_payload_about,
+    write_payload,
+)
+from quorumseal.kernel.policy import Action, Policy
+from quorumseal.kernel.signers import load_key
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.objects import Digest
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
+from quorumseal.statements.image_file_split import files_in
+
+
+class DerivationStatement(Predicate, kw_only=True):
+    """States that its subjects, the distributed files, were derived from the ``approved`` files."""
+
+    TYPE = "https://quorumseal.dev/derivation/v1"
+
+    request: Digest
+    approved: tuple[Subject, ...]
+
+
+def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKey) -> bytes:
+    """Return a signed derivation statement that links the ``shipped`` files to the release request."""
+    statement = DerivationStatement(request=request.digest, approved=files_in(request.artifacts))
+    return canonical_json(sign_payload(write_payload(statement, shipped), key).to_json())
+
+
+def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[PublicKey, tuple[Subject, ...]]:
+    """Verify a derivation statement for an approved request, and return its signing key and its files.
+
+    The statement must be signed by a release key that the newest known policy lists for the product.
+    """
+    keys = [key.key for key in newest.release_keys if request.product in key.products]
+    envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
+    check_canonical(envelope.to_json(), data)
+    key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)
+    if key is None:
+        reason = f"no release key for {request.product} has signed the statement about platform-signed files"
+        next_step = (
+            "The key may have changed since the release. Specify the newest status.json with --status."
+        )
+        raise UserFacingError("copies.signature", reason, next_step)
+    subjects = FieldReader(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
+    shipped = tuple(map(Subject.read, subjects))
+    statement = read_payload_about(envelope.payload, {DerivationStatement: shipped})
+    is_same_release = (statement.request, statement.approved) == (request.digest, files_in(request.artifacts))
+    # Without this check, the key alone could omit a file and pass off the rest as the complete release.
+    shipped_names = {subject.name for subject in files_in(shipped)}
+    is_complete = {subject.name for subject in statement.approved} <= shipped_names
+    if not is_same_release or not is_complete or request.action is not Action.RELEASE:
+        reason = "the platform-signed files do not cover this whole release, or it is a break-glass release"
+        raise UserFacingError("copies.other", reason, "Download all files of the release again.")
+    return key, shipped

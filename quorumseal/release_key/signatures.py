@@ -1,0 +1,232 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Derives from a release request the messages that a release key signs, and the files that are published.
+
+Signing has three steps: ``messages_of`` lists the messages, a signing host or a threshold key signs them, and
+``files_of`` assembles the files from the signatures. The messages depend only on the organization, the
+request, the policy that the request names, and the public key, so each party computes them itself instead of
+trusting another party's list.
+
+This module also builds the attestations and image signatures that cosign, podman, and slsa-verifier verify.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Final
+from urllib.parse import quote
+
+from quorumseal.errors import BadSignatureError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.interop.openpgp import openpgp_certificate, openpgp_signature
+from quorumseal.interop.openssh import allowed_signer, ssh_signature
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.documents import IN_TOTO, MAX_DOCUMENT_BYTES, Subject
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import VerifiedRelease
+from quorumseal.proofs.signatures.dsse import Envelope, Signature, sign_payload
+from quorumseal.proofs.signatures.encodings import decode_base64, encode_base64
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
+from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
+from quorumseal.release_key.signing_conditions import find_release_key
+from quorumseal.statements.file_names import check_names
+from quorumseal.statements.image_file_split import digest_text, files_in
+from quorumseal.statements.policy_settings import published_images
+
+_PLACEHOLDER_SIGNATURE: Final = bytes.fromhex("3006020101020101")
+
+
+class _DelegatingKey(Frozen, kw_only=False, eq=False):
+    """A substitute for a private key that is held elsewhere. It delegates signing to a callback."""
+
+    public: PublicKey
+    callback: Callable[[bytes], bytes]
+
+    def sign(self, message: bytes) -> bytes:
+        return self.callback(message)
+
+
+def messages_of(organisation: str, request: Request, policy: Policy, key: PublicKey) -> tuple[bytes, ...]:
+    """Return the distinct messages that a key signs for a release, in a deterministic order."""
+    messages: dict[bytes, bytes] = {}
+    recorder = _DelegatingKey(key, lambda message: messages.setdefault(message, _PLACEHOLDER_SIGNATURE))
+    dict(_write(organisation, request, policy, recorder))
+    return tuple(messages)
+
+
+def files_of(
+    organisation: str, request: Request, policy: Policy, key: PublicKey, signatures: Mapping[bytes, bytes]
+) -> dict[str, bytes]:
+    """Return the files to publish for a release, by name, given a mapping from messages to signatures.
+
+    Raises:
+        BadSignatureError: The signature of a message is missing or was not made by ``key``.
+    """
+
+    def look_up(message: bytes) -> bytes:
+        key.verify(signatures.get(message, b""), message)
+        return signatures[message]
+
+    return dict(_write(organisation, request, policy, _DelegatingKey(key, look_up)))
+
+
+def rebuild_file(
+    name: str, organisation: str, ceremony: Ceremony, key: PublicKey, signatures: Sequence[bytes]
+) -> bytes | None:
+    """Return one of a release's files, or None unless ``signatures`` includes all that the file needs."""
+    missing = list[bytes]()
+
+    def look_up(message: bytes) -> bytes:
+        for signature in signatures:
+            with suppress(BadSignatureError):
+                key.verify(signature, message)
+                return signature
+        missing.append(message)
+        return _PLACEHOLDER_SIGNATURE
+
+    for written, data in _write(
+        organisation, ceremony.request, ceremony.policy, _DelegatingKey(key, look_up)
+    ):
+        if written == name and not missing:
+            return data
+        missing.clear()  # Each file is signed just before it is yielded.
+    return None
+
+
+def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
+    """Yield the file name and content of the public key in the PEM, OpenSSH, and OpenPGP formats."""
+    yield "release-key.pem", key.public.to_pem()
+    yield "release-key.ssh", allowed_signer(key.public, organisation)
+    yield "release-key.asc", openpgp_certificate(key, f"{organisation} releases")
+
+
+def _write(
+    organisation: str, request: Request, policy: Policy, key: PrivateKey
+) -> Iterator[tuple[str, bytes]]:
+    """Yield the name and content of each published file, signing with ``key``.
+
+    The key never signs the content of an artifact directly. If the key signed artifacts, an attacker could
+    submit an artifact that looks like a published file, such as SHA256SUMS, and obtain a valid signature for
+    it.
+    """
+    yield from public_files(organisation, key)
+    yield "vsa.intoto.jsonl", verification_summary(organisation, request, key)
+    if images := sign_images(organisation, request, policy, key):
+        yield "images.json", canonical_json({"images": images})
+    if files := files_in(request.artifacts):
+        # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
+        check_names([subject.name for subject in files])
+        sums = "".join(f"{subject.digest.sha256.hex()}  {subject.name}\n" for subject in files).encode()
+        yield "SHA256SUMS", sums
+        yield "SHA256SUMS.sig", key.sign(sums)
+        yield "SHA256SUMS.ssh.sig", ssh_signature(sums, key)
+        yield "SHA256SUMS.asc", openpgp_signature(sums, key, request.signed_at)
+        yield "files.sigstore.json", attest_files(organisation, request, files, key)
+
+
+RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
+RELEASED_IMAGE: Final = "https://quorumseal.dev/released-image/v1"
+"""Images have their own predicate type, so that a file with a manifest's bytes cannot pass as an image."""
+VERIFICATION_SUMMARY: Final = "https://slsa.dev/verification_summary/v1"
+LEVEL: Final = "QUORUM_APPROVED"
+
+
+def attest_files(organisation: str, request: Request, files: Sequence[Subject], key: PrivateKey) -> bytes:
+    """Return a Sigstore bundle in which the release key attests that ``files`` belong to the release."""
+    return _attest(RELEASED_FILES, organisation, request, files, key)
+
+
+def sign_images(organisation: str, request: Request, policy: Policy, key: PrivateKey) -> list[JsonValue]:
+    """Return the attestation and the signatures to attach to each of the release's images in its registry."""
+    return [
+        {
+            "uri": image.uri,
+            "digest": image.digest,
+            "bundle": _attest(RELEASED_IMAGE, organisation, request, image.subjects, key).decode(),
+            "signatures": [
+                _simple_signature(image.address, digest_text(subject), key) for subject in image.subjects
+            ],
+        }
+        for image in published_images(request, policy)
+    ]
+
+
+def open_image_signatures(data: bytes, organisation: str, release: VerifiedRelease) -> list[JsonValue]:
+    """Verify the untrusted content of ``images.json``, and return what ``sign_images`` returned.
+
+    Only the raw signatures are taken from ``data``, and everything else is rebuilt from the release. A
+    malicious coordinator therefore cannot have a publisher attach the signatures of a revoked release or of a
+    replaced key, or any content of its own.
+
+    Raises:
+        QuorumsealError: A signature is missing, or the product's release key did not make it.
+    """
+    ceremony, found = release.commit.ceremony, list[bytes]()
+    key = find_release_key(release.newest_policy, ceremony.request.product)
+    if key is None:
+        return []
+    for image in FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)).objects("images"):
+        envelope = FieldReader(read_json(image.text("bundle").encode())).object("dsseEnvelope")
+        found += [decode_base64(signature.text("sig")) for signature in envelope.objects("signatures")]
+        found += [decode_base64(signature.text("signature")) for signature in image.objects("signatures")]
+
+    def next_signature(message: bytes) -> bytes:
+        key.verify(signature := found.pop(0) if found else b"", message)
+        return signature
+
+    return sign_images(organisation, ceremony.request, ceremony.policy, _DelegatingKey(key, next_signature))
+
+
+def verification_summary(organisation: str, request: Request, key: PrivateKey) -> bytes:
+    """Return a signed SLSA 1.1 verification summary (VSA) that names the organization as the verifier."""
+    predicate: JsonValue = {
+        "verifier": {"id": verifier_id(organisation)},
+        "resourceUri": f"pkg:generic/{organisation}/{request.product}@{quote(request.version)}",
+        "policy": {"digest": {"sha256": request.policy.partition(":")[2]}},
+        "verificationResult": "PASSED",
+        "verifiedLevels": [LEVEL],
+    }
+    envelope = _sign(VERIFICATION_SUMMARY, request.artifacts, predicate, key)
+    # Like Sigstore, slsa-verifier ignores a signature unless its keyid is the key's OpenSSH fingerprint.
+    renamed = Signature(keyid=key.public.fingerprint, sig=envelope.signatures[0].sig)
+    return canonical_json(replace(envelope, signatures=(renamed,)).to_json()) + b"\n"
+
+
+def verifier_id(organisation: str) -> str:
+    """Return the URI that identifies the organization as the verifier in a SLSA verification summary."""
+    return f"urn:quorumseal:{organisation}"
+
+
+def _attest(
+    predicate_type: str, organisation: str, request: Request, subjects: Sequence[Subject], key: PrivateKey
+) -> bytes:
+    predicate: JsonValue = {
+        "organisation": organisation,
+        "product": request.product,
+        "version": request.version,
+        "request": request.digest,
+    }
+    return sigstore_bundle(_sign(predicate_type, subjects, predicate, key), key.public)
+
+
+def _sign(
+    predicate_type: str, subjects: Sequence[Subject], predicate: JsonValue, key: PrivateKey
+) -> Envelope:
+    named: JsonValue = [subject.to_json() for subject in subjects]
+    statement = {"_type": IN_TOTO, "subject": named, "predicateType": predicate_type, "predicate": predicate}
+    return sign_payload(canonical_json(statement), key)
+
+
+def _simple_signature(address: str, digest: str, key: PrivateKey) -> JsonValue:
+    """Sign an image digest in the "simple signing" format.
+
+    podman verifies the digest of the platform that it pulls, and expects the image name to include the tag.
+    """
+    critical: JsonValue = {
+        "identity": {"docker-reference": address},
+        "image": {"docker-manifest-digest": digest},
+        "type": "cosign container image signature",
+    }
+    payload = canonical_json({"critical": critical, "optional": None})
+    return {"digest": digest, "payload": payload.decode(), "signature": encode_base64(key.sign(payload))}

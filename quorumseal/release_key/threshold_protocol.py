@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The messages that the coordinator and key share holders exchange.
+
+The coordinator and the holders do not trust each other's messages.
+"""
+
+from typing import Annotated, Final, TypeAlias
+
+from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject, Name, hex_format
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.release_key.dkg import DkgContribution, DkgParams, ThresholdKey
+from quorumseal.statements.policy_settings import MAX_HOLDERS, MIN_KEY_THRESHOLD, Confirmation
+
+HOLDER_POLL_RPC: Final = "key-shares"
+"""The name of the add-on RPC that carries a ``HolderPoll``."""
+KEY_GENERATION_RPC: Final = "new-key-shares"
+"""The name of the add-on RPC that carries a ``KeyGenerationRequest``."""
+_Commitment: TypeAlias = Annotated[bytes, hex_format(64)]
+
+
+class NonceCommitment(JsonObject):
+    """One holder's FROST nonce commitment, with the holder's participant number."""
+
+    number: Annotated[int, Bounds(1)]
+    commitment: _Commitment
+
+
+class PartialSignRequest(JsonObject):
+    """A request for a FROST signature share.
+
+    The request contains only the digest of the message. Each holder derives the message from the release.
+    """
+
+    shares: Digest
+    """The digest of the set of key shares to sign with, which changes whenever the key is reshared."""
+    request: Digest
+    message: Digest
+    signers: Annotated[tuple[NonceCommitment, ...], Bounds(0, MAX_HOLDERS)]
+
+
+class StoredThresholdKey(JsonObject):
+    """The coordinator's record of the policy's threshold key, or no key if the record has been lost."""
+
+    key: ThresholdKey | None = None
+
+
+class HolderRequest(JsonObject):
+    """A request from the coordinator to a key share holder. The coordinator sets exactly one field."""
+
+    deal: DkgParams | None = None
+    """Asks the holder for a DKG contribution, either to a new key or to a reshare."""
+    agree: DkgParams | None = None
+    """Asks whether the holder has agreed to reshare the key with these parameters."""
+    confirm: ThresholdKey | None = None
+    """Asks the holder to check all DKG contributions and to sign a confirmation."""
+    compare: StoredThresholdKey | None = None
+    """Asks the holder to store this record of the key, or to return a newer record."""
+    sign: PartialSignRequest | None = None
+
+
+class HolderResponse(JsonObject):
+    """A holder's response to a ``HolderRequest``.
+
+    An empty response is a refusal. The reason is printed only by the holder's own agent.
+    """
+
+    wrong_dealers: Annotated[tuple[Name, ...], Bounds(0, MAX_HOLDERS)] = ()
+    """The dealers whom this holder accuses of sending an invalid share. The accusation is not verified."""
+    agrees: bool | None = None
+    dealing: DkgContribution | None = None
+    confirmation: Confirmation | None = None
+    newer: ThresholdKey | None = None
+    part: Annotated[bytes, hex_format(32)] | None = None
+
+
+class HolderPoll(JsonObject):
+    """An agent's long poll, which delivers the response to the previous request and waits for the next."""
+
+    answer: HolderResponse | None = None
+    shares: Digest | None = None
+    """The digest of the set of key shares from which this agent holds a share."""
+    commitment: _Commitment | None = None
+    """A fresh nonce commitment, which is valid for one signature."""
+
+
+class KeyGenerationRequest(JsonObject):
+    """A policy administrator's request for a new threshold key with the given holders and threshold."""
+
+    names: Annotated[frozenset[Name], Bounds(MIN_KEY_THRESHOLD, MAX_HOLDERS)]
+    needed: Annotated[int, Bounds(MIN_KEY_THRESHOLD, MAX_HOLDERS)]
+
+
+def write_message(message: JsonObject) -> bytes:
+    """Serialize a protocol message as canonical JSON."""
+    return canonical_json(message.to_json())

@@ -1,0 +1,254 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The full record of a ceremony, and functions that load such records from the store.
+
+The kernel's ``Ceremony`` contains only a request and its decisions. ``CeremonyState`` adds what else the log
+says about the request: its deadline extensions, reminders, and incident reports, how it ended, and who
+witnessed its commit.
+"""
+
+from collections.abc import Mapping
+from datetime import datetime
+from enum import StrEnum
+from functools import cached_property, reduce
+from typing import TypeVar
+
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.ceremony import Ceremony, SignedDecision, add_decision, open_ceremony
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import Entry, EntryType, read_body
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.kernel.tally import Tally, count
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.objects import Digest, JsonObject
+from quorumseal.replay import index_keys
+from quorumseal.replay.cosignatures import open_cosignature
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.policy_lookup import policy_with_digest
+from quorumseal.replay.statement_checks import read_declaration
+from quorumseal.statements.notes import (
+    Extension,
+    RequestDeclaration,
+    RequestNotes,
+    Unreadable,
+    request_notes,
+)
+
+_Declaration = TypeVar("_Declaration", bound=RequestDeclaration)
+
+
+class EndReason(StrEnum):
+    """The reason why a ceremony ended."""
+
+    COMMITTED = "committed"
+    REJECTED = "rejected"
+    CANCELLED = "cancelled"
+    EXPIRED = "expired"
+    SUPERSEDED = "superseded"
+    VOID = "void"
+    """A required key was blocked, the policy changed, or the quota of break-glass releases was used up."""
+    NO_ROOM = "no_room"
+    """The status file no longer has room for the request's outcome."""
+
+
+class LoggedDeclaration(Frozen):
+    """A declaration about a request, with the time at which it was logged."""
+
+    at: datetime
+    declaration: RequestDeclaration
+
+
+class Interruption(JsonObject):
+    """A request that was open when a new policy was adopted."""
+
+    request: Digest
+    release: str
+    deadline: datetime
+
+
+class LazyTally(Frozen, dict=True):
+    """A ceremony's tally, which is counted on first use. All later states of the ceremony share it."""
+
+    ceremony: Ceremony
+
+    @cached_property
+    def value(self) -> Tally:
+        return count(self.ceremony, self.ceremony.policy)
+
+
+class CeremonyState(Frozen, kw_only=True):
+    """A request and its decisions, along with its declarations, its end, and the witnesses of its commit."""
+
+    ceremony: Ceremony
+    notes: RequestNotes | Unreadable
+    opening: LazyTally
+    """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve.
+
+    Only the coordinator needs it, so replaying the log does not count it.
+    """
+    chain: tuple[StoredEntry, ...]
+    """The ceremony's entries: the request, each decision, and the commit or abort entry if there is one."""
+    declared: tuple[LoggedDeclaration, ...] = ()
+    ending: EndReason | None = None
+    ended_at: datetime | None = None
+    witnessed: Mapping[str, datetime]
+    """The time at which each witness first cosigned the commit, keyed by witness name."""
+
+    @classmethod
+    def of(cls, ceremony: Ceremony, logged: StoredEntry) -> "CeremonyState":
+        """Return the state of a ceremony whose request has just been logged."""
+        notes, opening = request_notes(ceremony.request), LazyTally(ceremony=ceremony)
+        return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
+
+    @property
+    def request(self) -> Request:
+        return self.ceremony.request
+
+    @property
+    def policy(self) -> Policy:
+        """The policy that the request names, which may no longer be the active policy."""
+        return self.ceremony.policy
+
+    @property
+    def decisions(self) -> tuple[SignedDecision, ...]:
+        return self.ceremony.decisions
+
+    @property
+    def release(self) -> str:
+        """The release's name as it is written on the command line: ``product@version``."""
+        return release_name(self.request)
+
+    @property
+    def is_committed(self) -> bool:
+        return self.ending is EndReason.COMMITTED
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether a new policy ended the ceremony. In all other cases, a commit or abort entry ends it."""
+        return self.ending is not None and self.chain[-1].entry.type is EntryType.STATEMENT
+
+    @property
+    def has_rejection(self) -> bool:
+        """Whether anybody rejected, vetoed, or canceled the request."""
+        return any(isinstance(signed.decision, Rejection) for signed in self.decisions)
+
+    @property
+    def objectors(self) -> set[str]:
+        """The signers who rejected the request, except for requesters, whose rejection is a cancellation."""
+        decisions = (decision.decision for decision in self.decisions)
+        rejecters = {decision.signer for decision in decisions if isinstance(decision, Rejection)}
+        return rejecters - self.request.requesters
+
+    @property
+    def is_witnessed(self) -> bool:
+        """Whether enough witnesses have cosigned the commit for a bundle to be built."""
+        return len(self.witnessed) >= self.ceremony.policy.log.threshold
+
+    @property
+    def deadline(self) -> datetime:
+        """The deadline with its extensions, or the signed expiry if the request's notes are unreadable."""
+        if isinstance(self.notes, Unreadable):
+            return self.request.expires
+        extended = (extension.deadline for extension in self.declarations(Extension))
+        return min(max([self.notes.deadline, *extended]), self.request.expires)
+
+    def has_decision(self, digest: str) -> bool:
+        """Return whether this ceremony already contains the decision with the given digest."""
+        return any(decision.decision.digest == digest for decision in self.decisions)
+
+    def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
+        """Return the ceremony's declarations of one type, oldest first."""
+        return [logged.declaration for logged in self.declared if isinstance(logged.declaration, kind)]
+
+
+def release_name(request: Request) -> str:
+    """Return a request's release as it is written on the command line: ``product@version``."""
+    return f"{request.product}@{request.version}"
+
+
+def load_ceremony(history: LogHistory, request: str, *, before: int | None = None) -> CeremonyState:
+    """Rebuild a ceremony from the store, given the digest of its request.
+
+    If ``before`` is given, entries at that position or later are ignored.
+
+    Raises:
+        QuorumsealError: ``ceremony.unknown``, if the log does not contain the request.
+    """
+    found = history.find(index_keys.ceremony(request), before=before)
+    require(bool(found), "ceremony.unknown", request=request)
+    policy = policy_with_digest(history, found[0].entry.policy)
+    return reduce(_apply_entry, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
+
+
+def update_ceremony(history: LogHistory, ceremony: CeremonyState, position: int) -> CeremonyState:
+    """Bring a ceremony that was loaded earlier up to date, by applying its entries from ``position`` on."""
+    found = history.find(index_keys.ceremony(ceremony.request.digest))
+    return reduce(_apply_entry, (stored for stored in found if stored.position >= position), ceremony)
+
+
+def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonyState:
+    entry = logged.entry
+    match entry.type:
+        case EntryType.STATEMENT:
+            ceremony = add_decision(ceremony_state.ceremony, entry)
+            return replace(ceremony_state, ceremony=ceremony, chain=(*ceremony_state.chain, logged))
+        case EntryType.POLICY:
+            return replace(ceremony_state, ending=EndReason.VOID, ended_at=entry.at)
+        case EntryType.NOTE if entry.ceremony is None:
+            cosignature = open_cosignature(entry, ceremony_state.policy.log)
+            return replace(
+                ceremony_state, witnessed={**ceremony_state.witnessed, cosignature.witness: cosignature.at}
+            )
+        case EntryType.NOTE:
+            declaration = read_declaration(read_body(entry, Envelope).payload)
+            # Key blocks and confirmations are never indexed under a ceremony.
+            assert isinstance(declaration, RequestDeclaration)  # noqa: S101
+            logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
+            return replace(ceremony_state, declared=(*ceremony_state.declared, logged_declaration))
+        case _:
+            chain = (*ceremony_state.chain, logged)
+            return replace(ceremony_state, chain=chain, ending=end_reason_of(entry), ended_at=entry.at)
+
+
+def end_reason_of(entry: Entry) -> EndReason:
+    """Return the end reason that a commit or abort entry records.
+
+    The reason in an abort entry is reported by the coordinator and is not verified here.
+    """
+    if entry.type is EntryType.COMMIT:
+        return EndReason.COMMITTED
+    aborts = (reason for reason in EndReason if reason is not EndReason.COMMITTED)
+    return next((abort for abort in aborts if entry.body == {"ending": abort}), EndReason.VOID)
+
+
+def ceremonies_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
+    """Return all ceremonies for one version of a product, oldest first."""
+    return find_ceremonies(history, index_keys.requests(product, version))
+
+
+def find_ceremonies(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
+    """Return the ceremonies of the request or commit entries that have an index key, oldest first."""
+    found = history.find(label, newest=newest)
+    return [load_ceremony(history, stored.entry.ceremony or "") for stored in found]
+
+
+def approved_request(history: LogHistory, commit: StoredEntry) -> Request:
+    """Return the request that a commit entry approves. Its signature was verified when it was stored."""
+    stored = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
+    return read_payload(read_body(stored.entry, Envelope).payload, Request)
+
+
+def newest_releases(
+    history: LogHistory, most: int, *, product: str | None = None, before: int | None = None
+) -> list[tuple[int, str, str]]:
+    """Return up to ``most`` requested versions as (position, product, version), newest first.
+
+    The position is that of the version's first request, whether or not the request was approved.
+    """
+    found = reversed(history.find(index_keys.releases(product), newest=most, before=before))
+    requests = (
+        (stored.position, read_payload(read_body(stored.entry, Envelope).payload, Request))
+        for stored in found
+    )
+    return [(position, request.product, request.version) for position, request in requests]

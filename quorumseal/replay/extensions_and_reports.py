@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for who may extend a deadline, send a reminder, or file a break-glass report.
+
+Every reader of the log applies these rules, so a declaration that breaks them has no effect even if the
+coordinator logs it.
+"""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.kernel.policy import Action, Policy
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.receipts import check_deliverable_by, check_delivery_declaration
+from quorumseal.statements.notes import (
+    Extension,
+    GoAhead,
+    Receipt,
+    Reminder,
+    Report,
+    RequestDeclaration,
+    Unreadable,
+)
+from quorumseal.statements.policy_settings import PolicySettings
+
+MIN_TIME_BETWEEN_REMINDERS: Final = timedelta(hours=1)
+MAX_REMINDERS_PER_SIGNER: Final = 10
+MAX_REPORTS_PER_SIGNER: Final = 3
+
+
+def check_declaration(
+    declaration: RequestDeclaration,
+    ceremony: CeremonyState,
+    policy: Policy,
+    settings: PolicySettings | Unreadable,
+    *,
+    at: datetime,
+) -> None:
+    """Check that a declaration about a request is allowed at ``at``."""
+    if isinstance(declaration, Receipt | GoAhead):
+        check_delivery_declaration(declaration, ceremony, policy, settings, at=at)
+        return
+    if isinstance(declaration, Report):
+        _check_report(declaration, ceremony, policy)
+        return
+    check_open(ceremony)
+    require(at < ceremony.deadline, "ceremony.expired", release=ceremony.release)
+    if isinstance(declaration, Extension):
+        _check_extension(declaration, ceremony, settings)
+    else:
+        require(isinstance(declaration, Reminder), "statement.unreadable", detail="an unknown declaration")
+        _check_reminder(declaration, ceremony, at)
+
+
+def check_open(ceremony: CeremonyState) -> None:
+    """Raise an error if the ceremony has ended. The error code says how it ended."""
+    if ceremony.ending is not None:
+        code = "vetoed" if ceremony.ending is EndReason.REJECTED else ceremony.ending
+        raise QuorumsealError(f"ceremony.{code}", release=ceremony.release)
+
+
+def _check_extension(
+    extension: Extension, ceremony: CeremonyState, settings: PolicySettings | Unreadable
+) -> None:
+    request, release = ceremony.request, ceremony.release
+    require(extension.signer in request.requesters, "extension.not_allowed", release=release)
+    # A replica that cannot read the limit follows the extensions that a newer coordinator has logged.
+    # Otherwise it would show an open request as expired. ``check_readable`` refuses new extensions.
+    if isinstance(settings, PolicySettings):
+        limit = settings.max_extensions
+        require(
+            len(ceremony.declarations(Extension)) < limit, "extension.too_many", release=release, limit=limit
+        )
+    earliest, latest = ceremony.deadline, request.expires
+    is_in_range = earliest < extension.deadline <= latest
+    require(is_in_range, "extension.deadline", release=release, earliest=earliest, latest=latest)
+    check_deliverable_by(extension.deadline, request, settings)
+
+
+def _check_reminder(reminder: RequestDeclaration, ceremony: CeremonyState, at: datetime) -> None:
+    earlier = [logged for logged in ceremony.declared if isinstance(logged.declaration, Reminder)]
+    own_count = sum(declaration.declaration.signer == reminder.signer for declaration in earlier)
+    require(
+        own_count < MAX_REMINDERS_PER_SIGNER, "reminder.too_many", release=ceremony.release, limit=own_count
+    )
+    allowed_at = earlier[-1].at + MIN_TIME_BETWEEN_REMINDERS if earlier else at
+    require(allowed_at <= at, "reminder.too_soon", release=ceremony.release, earliest=allowed_at)
+
+
+def _check_report(report: Report, ceremony: CeremonyState, policy: Policy) -> None:
+    release = ceremony.release
+    is_break_glass = ceremony.request.action is Action.BREAK_GLASS
+    require(ceremony.is_committed and is_break_glass, "report.needless", release=release)
+    require(report.signer in policy.persons, "report.not_allowed", release=release)
+    own_count = sum(declaration.signer == report.signer for declaration in ceremony.declarations(Report))
+    require(own_count < MAX_REPORTS_PER_SIGNER, "report.too_many", release=release, limit=own_count)

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The index keys, also called labels, under which a store finds log entries.
+
+``quorumseal.replay.log_state`` assigns the keys when it saves an entry. It assigns a key only if the entry
+takes effect in that role, so the results of a lookup do not need to be validated again. The keys are stored
+in databases, so their text must not change.
+"""
+
+from typing import Final
+
+POLICIES: Final = "policies"
+LOGS: Final = "logs"
+"""The key for the first entry of each log."""
+COMMITS: Final = "commits"
+STATUSES: Final = "statuses"
+BLOCKS: Final = "blocks"
+CONFIRMATIONS: Final = "confirmations"
+COSIGNATURES: Final = "cosignatures"
+EARLIER_RELEASES: Final = "earlier releases"
+GAPS: Final = "gaps"
+"""The key for the first entry of a log if the store lacks earlier logs, or outcomes that the log inherits."""
+
+
+def ceremony(request: str) -> str:
+    """Return the key for all entries that affect the ceremony of the request with this digest.
+
+    The key covers the ceremony's own entries, its declarations, the cosignatures on its commit, and the
+    policy entry that interrupted it, if any.
+    """
+    return f"ceremony {request}"
+
+
+def statement(digest: str) -> str:
+    """Return the key for the entry in which a request, decision, or declaration took effect."""
+    return f"statement {digest}"
+
+
+def requests(product: str, version: str) -> str:
+    """Return the key for all requests about one version of a product."""
+    return f"requests {product} {version}"
+
+
+def releases(product: str | None = None) -> str:
+    """Return the key for the first request about each version, of one product or of all products."""
+    return f"releases {product}" if product else "releases"
+
+
+def failures(key_id: str) -> str:
+    """Return the key for the abort entries of the requests that were signed with ``key_id``."""
+    return f"failures {key_id}"
+
+
+def released(product: str, version: str | None = None) -> str:
+    """Return the key for the commit entries of regular and break-glass releases.
+
+    The version is case-insensitive, as it is in a bundle's file name on many file systems.
+    """
+    return f"released {product} {version.lower()}" if version else f"released {product}"
+
+
+def released_file(product: str, sha256: bytes) -> str:
+    """Return the key for the commit entries of a product's releases that contain a file with this hash."""
+    return f"file {product} {sha256.hex()}"
+
+
+def break_glass(product: str) -> str:
+    """Return the key for the commit entries of a product's break-glass releases."""
+    return f"break-glass {product}"
+
+
+def revocations(product: str | None = None) -> str:
+    """Return the key for the commit entries of revocations and holds, of one product or of all products."""
+    return f"revocations {product}" if product else "revocations"
+
+
+def head(digest: str) -> str:
+    """Return the key for the commit entry after which the list of outcomes had this head (hash)."""
+    return f"head {digest}"
+
+
+def policy(digest: str) -> str:
+    """Return the key for the entry that activated the policy with this digest."""
+    return f"policy {digest}"
+
+
+def listing(subject: str) -> str:
+    """Return the key for the policy entries that add, drop, or move a key.
+
+    ``subject`` is the key's ID, the digest of its second key, or the name of its owner.
+    """
+    return f"listing {subject}"
+
+
+def origin(name: str) -> str:
+    """Return the key for the first entry of the log with this origin."""
+    return f"origin {name}"
+
+
+def confirmable(root: bytes) -> str:
+    """Return the key for the last entry of a Merkle tree, if a publisher's confirmation was then pending."""
+    return f"confirmable {root.hex()}"
+
+
+def tree(root: bytes) -> str:
+    """Return the key for the last entry of the Merkle tree with this root hash.
+
+    An entry gets this key only if a commit or status entry was waiting for cosignatures at that point.
+    """
+    return f"tree {root.hex()}"

@@ -1,0 +1,520 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replays log entries into a ``LogState``, which is the same for the coordinator, agents, and the audit.
+
+Processing an entry has up to three steps. ``stage_entry`` applies the kernel's witness rules (specification
+rules W1 to W5) and computes the next state without storing anything. For a note entry, ``apply_note`` then
+applies the coordinator's own rules. Finally, ``StagedEntry.save`` stores the entry with its index keys.
+``append_entry`` combines these steps.
+
+The size of a state depends on how much is currently open, not on the age of the log. Data that grows over the
+years stays in the store, and is loaded and passed to the kernel only for the entries that need it. The
+witness rules therefore have a single implementation, in the kernel.
+"""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import datetime
+
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, Document, read_file, write_file
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of, read_body
+from quorumseal.kernel.policy import Action, Policy, Root
+from quorumseal.kernel.root_chain import SignedPolicy
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.witness_checks import (
+    OutcomeSource,
+    PolicyEntryBody,
+    WitnessState,
+    append,
+    open_witness_state,
+)
+from quorumseal.proofs.log.merkle import Frontier
+from quorumseal.proofs.log.signed_note import Checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.objects import Digest, Hash
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, Interruption, LoggedDeclaration, load_ceremony
+from quorumseal.replay.confirmations import PendingConfirmations, add_confirmation, expect_confirmations
+from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus, open_cosignature
+from quorumseal.replay.earlier_releases import check_earlier_releases
+from quorumseal.replay.extensions_and_reports import check_declaration
+from quorumseal.replay.key_blocks import BlockVote, active_votes, add_block, listed_keys
+from quorumseal.replay.log_store import LogHistory, LogStore, StoredEntry
+from quorumseal.replay.outcome_list import InheritedOutcomes, list_outcomes, list_revocations
+from quorumseal.replay.policy_lookup import (
+    LoggedPolicy,
+    find_first_position,
+    listings_of,
+    load_policy,
+    read_root,
+)
+from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
+from quorumseal.statements.notes import KeyBlock, PublisherConfirmation, RequestDeclaration, Unreadable
+from quorumseal.statements.policy_settings import PolicySettings, blocks_of, settings_of, unblocks_of
+from quorumseal.statements.size_limits import (
+    MAX_REVOCATION_BYTES_PER_POLICY,
+    MAX_STATUS_BYTES,
+    outcome_bytes,
+    request_bytes,
+)
+
+
+class LogState(Frozen):
+    """The state of the log after some entry: the kernel's witness state, plus what these rules need."""
+
+    witness_state: WitnessState
+    """The kernel's state, without its lists of outcomes and past requests. See ``outcomes_of``."""
+    signed: SignedPolicy
+    """The active policy with its signatures and its chain of roots."""
+    root: Root
+    settings: PolicySettings | Unreadable
+    inherited: InheritedOutcomes
+    open_ceremonies: Mapping[str, CeremonyState]
+    """The ceremonies that have not ended, keyed by request digest, oldest first."""
+    interrupted: tuple[Interruption, ...]
+    """The requests that policy changes ended, if their deadlines had not passed at the last change."""
+    blocked: frozenset[str]
+    """The IDs of the blocked keys that the policy or its root still lists."""
+    votes: tuple[BlockVote, ...]
+    """The votes to block keys that were cast under the active policy, including expired votes."""
+    cosignatures: CosignatureTracker
+    unconfirmed: PendingConfirmations
+    """The publishers that have not confirmed the latest policy, revocation, or hold."""
+    policy_bytes: int
+    """How much of a bundle or status file is used by the roots, the policy, and the proofs, at most."""
+    outcome_bytes: int
+    """How much of the status file is used by the outcomes, at most."""
+    revocation_bytes: int = 0
+    """How much the revocations under the active policy have added to the status file."""
+
+    @property
+    def policy(self) -> Policy:
+        return self.witness_state.policy
+
+    @property
+    def checkpoint(self) -> Checkpoint:
+        return self.witness_state.checkpoint
+
+    @property
+    def first(self) -> int:
+        """The position of the current log's first entry, which is 0 unless there were earlier logs."""
+        return self.inherited.first
+
+    @property
+    def size(self) -> int:
+        """The number of entries in all of the organization's logs, which is also the next position."""
+        return self.first + self.witness_state.tree.size
+
+    @property
+    def status_bytes(self) -> int:
+        """An upper bound on the size of the status file without its recent ceremonies."""
+        return self.policy_bytes + self.outcome_bytes
+
+    def has_room_for(self, request: Request) -> bool:
+        """Return whether the status file has room for a request's outcome (see ``size_limits``)."""
+        fits = self.status_bytes + request_bytes(request) <= MAX_STATUS_BYTES[request.action]
+        return fits and self.has_quota_for(request)
+
+    def has_quota_for(self, request: Request) -> bool:
+        """Return whether a request is within the active policy's quota for revocations."""
+        used = self.revocation_bytes + request_bytes(request)
+        return request.action is not Action.REVOKE or used <= MAX_REVOCATION_BYTES_PER_POLICY
+
+    def needs_cosignature_from(self, name: str) -> bool:
+        """Return whether a commit or status entry is waiting for a cosignature from the named witness."""
+        tracker, witnesses = self.cosignatures, self.policy.log.witnesses
+        return any(witness.name == name and witness.key.id not in self.blocked for witness in witnesses) and (
+            tracker.lacks_status(name, tracker.last_status)
+            or any(commit.awaits(name, self.witness_state.at) for commit in tracker.commits)
+        )
+
+    def invitations(self, *, at: datetime) -> list[tuple[str, Key]]:
+        """Return the owner's name and the invitation key for each key block that lets its owner re-enroll."""
+        votes = active_votes(self.votes, self.blocked, at=at)
+        return [(vote.owner, vote.invitation) for vote in votes if vote.invitation]
+
+
+class StagedEntry(Frozen):
+    """A validated entry that is not yet stored, with the resulting state and the entry's index keys."""
+
+    state: LogState
+    entry: Entry
+    labels: tuple[str, ...]
+
+    def save(self, store: LogStore) -> LogState:
+        """Add the entry to the store, and return the state after the entry."""
+        state = self.state
+        tree = [index_keys.tree(state.witness_state.tree.root())] if state.cosignatures.is_waiting else []
+        tree += [index_keys.confirmable(state.witness_state.tree.root())] if state.unconfirmed else []
+        store.add(StoredEntry.of(state.size - 1, self.entry), (*self.labels, *tree))
+        return state
+
+
+def start_log(entry: Entry, store: LogStore, *, pinned: str | None, at: datetime) -> LogState:
+    """Validate and store an organization's first entry, and return the initial state.
+
+    Args:
+        entry: A policy entry.
+        store: An empty store.
+        pinned: The digest of the trusted root that the entry's chain of roots must contain. A caller that has
+            pinned a later root passes None. A caller that passes None must not trust the state until the
+            replay has reached its pinned root.
+        at: The current time.
+    """
+    require(entry.type is EntryType.POLICY, "log.policy")
+    if pinned is None:
+        # Start at the very first root, so that the kernel verifies the signatures on every later root.
+        first = read_root(read_body(entry, PolicyEntryBody).signed.roots[0].payload)
+        require(first.previous is None, "root.chain")
+        pinned = first.digest
+    witness_state = open_witness_state(entry, pinned, at=at)
+    return _stage_policy(None, witness_state, entry, is_gap=bool(witness_state.policy.history)).save(store)
+
+
+def append_entry(state: LogState, entry: Entry, store: LogStore, *, at: datetime) -> LogState:
+    """Validate and store the next entry, which may also start a new log, and return the new state.
+
+    An invalid note entry is stored but has no effect.
+
+    Raises:
+        QuorumsealError: The entry breaks the witness rules. Nothing is stored in that case.
+    """
+    staged = stage_entry(state, entry, store, at=at)
+    if entry.type is EntryType.NOTE:
+        # The note may be forged, misplaced, or written by a newer version. None of these stops a witness.
+        with suppress(QuorumsealError):
+            staged = apply_note(staged, store)
+    return staged.save(store)
+
+
+def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datetime) -> StagedEntry:
+    """Check an entry against specification rules W1 to W5, and compute the next state without storing it.
+
+    A note entry has no effect until the result is also passed to ``apply_note``.
+    """
+    source = outcome_source_of(state, history) if entry.type is EntryType.POLICY else None
+    witness_state = append(_witness_state_for(entry, state, history), entry, at=at, source=source)
+    if entry.type is EntryType.POLICY:
+        origin = witness_state.policy.log.origin
+        # If two logs shared an origin, they would look like a split view, and could hide a real one.
+        is_origin_allowed = origin == state.policy.log.origin or find_first_position(history, origin) is None
+        require(is_origin_allowed, "log.origin", origin=origin)
+        inherited = {*witness_state.outcomes}
+        is_gap = bool(inherited and inherited.difference(outcomes_of(state, history)))
+        return _stage_policy(state, witness_state, entry, is_gap=is_gap)
+    logged = StoredEntry.of(state.size, entry)
+    state = replace(state, witness_state=_without_history(witness_state))
+    match entry.type:
+        case EntryType.STATEMENT:
+            return _stage_statement(state, logged, history)
+        case EntryType.COMMIT | EntryType.ABORT:
+            return _stage_final_entry(state, logged)
+        case EntryType.STATUS:
+            state = replace(state, cosignatures=state.cosignatures.with_status(logged.position, entry.at))
+            return StagedEntry(state=state, entry=entry, labels=(index_keys.STATUSES,))
+        case _:
+            return StagedEntry(state=state, entry=entry, labels=())
+
+
+def _witness_state_for(entry: Entry, state: LogState, history: LogHistory) -> WitnessState:
+    """Return the witness state, plus the earlier request with the same digest if this entry repeats one."""
+    is_request = entry.type is EntryType.STATEMENT and entry.previous is None
+    if is_request and entry.ceremony and history.find(index_keys.statement(entry.ceremony)):
+        return replace(state.witness_state, opened={entry.ceremony: entry.at})
+    return state.witness_state
+
+
+def _without_history(witness_state: WitnessState) -> WitnessState:
+    """Drop the parts of a witness state that grow with the log and can be reloaded from the store."""
+    if witness_state.outcomes or witness_state.opened:
+        return replace(witness_state, outcomes=(), opened={})
+    return witness_state
+
+
+def _stage_policy(
+    old: LogState | None, witness_state: WitnessState, entry: Entry, *, is_gap: bool
+) -> StagedEntry:
+    """Compute the state after a policy entry, which interrupts all open ceremonies."""
+    logged, policy = LoggedPolicy.of(StoredEntry.of(old.size if old else 0, entry)), witness_state.policy
+    ceremony_labels = map(index_keys.ceremony, old.open_ceremonies if old else ())
+    labels = [index_keys.POLICIES, index_keys.policy(policy.digest), *ceremony_labels]
+    changed = {*listings_of(policy, logged.root)} ^ {*(listings_of(old.policy, old.root) if old else ())}
+    subjects = {subject for _, name, key in changed for subject in (name, key.id, key.mldsa44) if subject}
+    labels += map(index_keys.listing, sorted(subjects))
+    blocked = (old.blocked & listed_keys(policy, logged.root)) - unblocks_of(policy) if old else frozenset()
+    if old is None or old.policy.log.origin != policy.log.origin:
+        # A coordinator can cut or forge the end of a finished log, so only the administrators' list counts.
+        # If that list lacks a block, either the block is forged, or the policy would silently end it.
+        require(blocked <= blocks_of(policy), "log.blocks")
+        blocked, inherited = blocks_of(policy), InheritedOutcomes.of(logged.stored)
+        labels += [index_keys.LOGS, index_keys.origin(policy.log.origin), *[index_keys.GAPS] * is_gap]
+        size = outcome_bytes(witness_state.outcomes)
+    else:
+        inherited, size = old.inherited, old.outcome_bytes
+    unconfirmed = old.unconfirmed if old else ()
+    state = LogState(
+        witness_state=_without_history(witness_state),
+        signed=logged.signed,
+        root=logged.root,
+        settings=_read_settings(policy, logged.root),
+        inherited=inherited,
+        open_ceremonies={},
+        interrupted=_interrupted_at(old, entry.at) if old else (),
+        blocked=blocked,
+        votes=(),
+        cosignatures=old.cosignatures.with_log(old.policy.log, policy.log) if old else CosignatureTracker(),
+        # The first policy needs no confirmation, because there is no earlier policy to show in its place.
+        unconfirmed=expect_confirmations(unconfirmed, policy, at=entry.at) if policy.history else (),
+        policy_bytes=logged.file_bytes,
+        outcome_bytes=size,
+    )
+    return StagedEntry(state=state, entry=entry, labels=tuple(labels))
+
+
+def _interrupted_at(old: LogState, at: datetime) -> tuple[Interruption, ...]:
+    ended = (
+        Interruption(request=digest, release=ceremony.release, deadline=ceremony.deadline)
+        for digest, ceremony in old.open_ceremonies.items()
+    )
+    return tuple(interruption for interruption in (*old.interrupted, *ended) if at < interruption.deadline)
+
+
+def _read_settings(policy: Policy, root: Root) -> PolicySettings | Unreadable:
+    """This version defines no notes for a root, so any notes there are settings that it cannot read."""
+    if root.notes:
+        return Unreadable(code="policy.unreadable", detail="the root has notes")
+    return settings_of(policy)
+
+
+def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
+    """Compute the state after a request or decision that the kernel has already verified."""
+    digest = logged.entry.ceremony or ""
+    ceremony, labels = state.witness_state.open[digest], [index_keys.ceremony(digest)]
+    if ceremony.decisions:
+        previous = state.open_ceremonies[digest]
+        ceremony_state = replace(previous, ceremony=ceremony, chain=(*previous.chain, logged))
+        labels.append(index_keys.statement(ceremony.decisions[-1].decision.digest))
+    else:
+        ceremony_state, request = CeremonyState.of(ceremony, logged), ceremony.request
+        version = index_keys.requests(request.product, request.version)
+        labels += [index_keys.statement(digest), version]
+        if not history.find(version, newest=1):
+            labels += [index_keys.releases(), index_keys.releases(request.product)]
+    state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})
+    return StagedEntry(state=state, entry=logged.entry, labels=tuple(labels))
+
+
+def _stage_final_entry(state: LogState, logged: StoredEntry) -> StagedEntry:
+    """Compute the state after a commit or abort entry that the kernel has already verified."""
+    entry, others, tracker = logged.entry, dict(state.open_ceremonies), state.cosignatures
+    ceremony = others.pop(entry.ceremony or "").ceremony
+    request = ceremony.request
+    product, labels = request.product, [index_keys.ceremony(request.digest)]
+    if entry.type is EntryType.ABORT:
+        labels.append(index_keys.failures(ceremony.request_key.id))
+    else:
+        tracker = tracker.with_commit(logged.position, ceremony, entry.at)
+        state = replace(state, outcome_bytes=state.outcome_bytes + request_bytes(request))
+        if request.action is Action.REVOKE:
+            state = replace(state, revocation_bytes=state.revocation_bytes + request_bytes(request))
+        labels += [index_keys.COMMITS, index_keys.head(state.witness_state.head)]
+        if request.action.releases:
+            labels += [index_keys.released(product), index_keys.released(product, request.version)]
+            labels += {index_keys.released_file(product, file.digest.sha256) for file in request.artifacts}
+        else:
+            labels += [index_keys.revocations(), index_keys.revocations(product)]
+            unconfirmed = expect_confirmations(state.unconfirmed, state.policy, at=entry.at)
+            state = replace(state, unconfirmed=unconfirmed)
+        if request.action is Action.BREAK_GLASS:
+            labels.append(index_keys.break_glass(product))
+    return StagedEntry(
+        state=replace(state, open_ceremonies=others, cosignatures=tracker), entry=entry, labels=tuple(labels)
+    )
+
+
+def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
+    """Apply the declaration, cosignature, or list of earlier releases in a staged note entry.
+
+    Raises:
+        QuorumsealError: The note is invalid or not allowed, and so must have no effect.
+    """
+    state, entry = staged.state, staged.entry
+    require(entry.previous is None, "note.misplaced")
+    if "cosigned" in (entry.body or {}):
+        return _apply_cosignature(state, entry, history)
+    if "earlier_releases" in (entry.body or {}):
+        check_earlier_releases(entry, state.policy, state.witness_state.tree.size - 1)
+        return replace(staged, labels=(index_keys.EARLIER_RELEASES,))
+    declaration, key = open_declaration(read_body(entry, Envelope), state.policy)
+    check_statement(declaration, key, state.policy, state.blocked, at=entry.at)
+    check_new(declaration, history)
+    expected_ceremony = declaration.request if isinstance(declaration, RequestDeclaration) else None
+    require(entry.ceremony == expected_ceremony, "note.misplaced")
+    if isinstance(declaration, KeyBlock):
+        votes, blocked = add_block(
+            declaration, key, state.policy, state.root, state.votes, state.blocked, at=entry.at
+        )
+        state, label = replace(state, votes=votes, blocked=blocked), index_keys.BLOCKS
+    elif isinstance(declaration, PublisherConfirmation):
+        unconfirmed = add_confirmation(declaration, state.unconfirmed, state.witness_state, history)
+        state, label = replace(state, unconfirmed=unconfirmed), index_keys.CONFIRMATIONS
+    else:
+        ceremony = get_ceremony_state(declaration.request, state, history)
+        label = index_keys.ceremony(declaration.request)
+        check_declaration(declaration, ceremony, state.policy, state.settings, at=entry.at)
+        if ceremony.ending is None:
+            logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
+            ceremony = replace(ceremony, declared=(*ceremony.declared, logged_declaration))
+            state = replace(state, open_ceremonies={**state.open_ceremonies, declaration.request: ceremony})
+    return StagedEntry(state=state, entry=entry, labels=(label, index_keys.statement(declaration.digest)))
+
+
+def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> StagedEntry:
+    """Credit a cosignature to the commit and status entries that it covers, or raise if none needs it."""
+    require(entry.ceremony is None, "note.misplaced")
+    cosignature, tracker = open_cosignature(entry, state.policy.log), state.cosignatures
+    require(cosignature.key.id not in state.blocked, "key.blocked")
+    require(
+        cosignature.at <= entry.at + MAX_CLOCK_SKEW, "cosignature.time", dated=cosignature.at, now=entry.at
+    )
+    end = state.first + cosignature.checkpoint.size
+    trees = history.find(index_keys.tree(cosignature.checkpoint.root))
+    require(any(stored.position == end - 1 for stored in trees), "cosignature.needless")
+
+    covered = (commit for commit in tracker.commits if commit.position < end)
+    signed_at, witness = max(cosignature.at, entry.at), cosignature.witness
+    commits = frozenset(commit.request for commit in covered if commit.awaits(witness, signed_at))
+    tracker = tracker.with_commits_seen(cosignature.witness, commits)
+    lacks_any = tracker.lacks_status(witness, tracker.last_status)
+    for status in history.find(index_keys.STATUSES, newest=1, before=end) if lacks_any else ():
+        if status.entry.policy == state.policy.digest and tracker.lacks_status(
+            cosignature.witness, status.position
+        ):
+            cosigned_status = CosignedStatus(
+                witness=cosignature.witness, status=status.position, note=state.size - 1
+            )
+            tracker = tracker.with_status_seen(cosigned_status, state.policy.log.threshold)
+    require(tracker != state.cosignatures, "cosignature.needless")
+    labels = (index_keys.COSIGNATURES, *map(index_keys.ceremony, sorted(commits)))
+    return StagedEntry(state=replace(state, cosignatures=tracker), entry=entry, labels=labels)
+
+
+def get_ceremony_state(request: str, state: LogState, history: LogHistory) -> CeremonyState:
+    """Return the open or ended ceremony of a request digest, or raise ``ceremony.unknown``."""
+    return state.open_ceremonies.get(request) or load_ceremony(history, request)
+
+
+def find_witnessed_status(state: LogState, history: LogHistory) -> StoredEntry | None:
+    """Return the newest status entry that enough witnesses have cosigned, or None if there is none."""
+    found = history.find(index_keys.STATUSES, newest=1, before=state.cosignatures.witnessed_status + 1)
+    return found[0] if found else None
+
+
+def outcomes_of(state: LogState, history: LogHistory, *, before: int | None = None) -> tuple[Outcome, ...]:
+    """Return the current log's outcomes, inherited ones first, optionally only those before a position."""
+    return list_outcomes(state.inherited, history, state.size if before is None else before)
+
+
+def outcome_source_of(state: LogState, history: LogHistory) -> OutcomeSource:
+    """Return the current log's outcomes in the form that the kernel needs, without loading them yet."""
+
+    def rank(head: str) -> int:
+        found = history.find(index_keys.head(head), newest=1, before=state.size)
+        return max(0, found[0].position - state.first) if found else 0
+
+    return OutcomeSource(load=lambda: outcomes_of(state, history), rank=rank)
+
+
+def revocations_of(state: LogState, history: LogHistory, product: str | None = None) -> tuple[Outcome, ...]:
+    """Return the revocations and holds, including expired holds, of one product or of all products."""
+    return list_revocations(state.inherited, history, state.size, product)
+
+
+class Snapshot(Document, kw_only=True):
+    """The serialized form of a ``LogState``. It omits everything that can be reloaded from the store."""
+
+    TYPE = "https://quorumseal.dev/snapshot/v1"
+
+    policy: Digest
+    size: int
+    edge: tuple[Hash, ...]
+    """The right edge of the Merkle tree, as in ``Frontier.nodes``."""
+    at: datetime
+    head: Digest
+    settled_head: Digest | None = None
+    settled: int = 0
+    """Instead of ``settled_head``, an earlier version wrote the number of outcomes that it covers."""
+    open: tuple[Digest, ...]
+    interrupted: tuple[Interruption, ...] | None = None
+    blocked: frozenset[Digest]
+    votes: tuple[BlockVote, ...]
+    witnessing: CosignatureTracker
+    unconfirmed: PendingConfirmations | None = None
+    outcome_bytes: int | None = None
+    """This is missing from a snapshot that an earlier version wrote, and is then computed from the store."""
+    revocation_bytes: int | None = None
+
+
+def write_snapshot(state: LogState) -> bytes:
+    """Serialize a state. A store saves the result with its last entry, to avoid replaying the whole log."""
+    witness_state = state.witness_state
+    snapshot = Snapshot(
+        policy=witness_state.policy.digest,
+        size=witness_state.tree.size,
+        edge=witness_state.tree.nodes,
+        at=witness_state.at,
+        head=witness_state.head,
+        settled_head=witness_state.settled,
+        open=tuple(state.open_ceremonies),
+        interrupted=state.interrupted or None,
+        blocked=state.blocked,
+        votes=state.votes,
+        witnessing=state.cosignatures,
+        unconfirmed=state.unconfirmed or None,
+        outcome_bytes=state.outcome_bytes,
+        revocation_bytes=state.revocation_bytes or None,
+    )
+    return write_file(snapshot)
+
+
+def read_snapshot(data: bytes, history: LogHistory) -> LogState:
+    """Restore a state from the output of ``write_snapshot`` and the store that it was saved with."""
+    snapshot = read_file(data, Snapshot)
+    logged = load_policy(history, snapshot.policy)
+    policy = logged.policy
+    first_entries = history.find(index_keys.origin(policy.log.origin))
+    require(len(first_entries) == 1 and len(snapshot.edge) == snapshot.size.bit_count(), "format.malformed")
+    first = first_entries[0]
+    snapshot_end = first.position + snapshot.size
+    ceremonies = {digest: load_ceremony(history, digest, before=snapshot_end) for digest in snapshot.open}
+    inherited = InheritedOutcomes.of(first)
+    witness_state = WitnessState(
+        policy=policy,
+        tree=Frontier(snapshot.size, snapshot.edge),
+        at=snapshot.at,
+        open={digest: ceremony_state.ceremony for digest, ceremony_state in ceremonies.items()},
+        opened={},
+        outcomes=(),
+        head=snapshot.head,
+        settled=snapshot.settled_head
+        or heads_of(list_outcomes(inherited, history, snapshot_end))[snapshot.settled],
+    )
+    return LogState(
+        witness_state=witness_state,
+        signed=logged.signed,
+        root=logged.root,
+        settings=_read_settings(policy, logged.root),
+        inherited=inherited,
+        open_ceremonies=ceremonies,
+        interrupted=snapshot.interrupted or (),
+        blocked=snapshot.blocked,
+        votes=snapshot.votes,
+        cosignatures=snapshot.witnessing,
+        unconfirmed=snapshot.unconfirmed or (),
+        policy_bytes=logged.file_bytes,
+        outcome_bytes=snapshot.outcome_bytes
+        or outcome_bytes(list_outcomes(inherited, history, snapshot_end)),
+        revocation_bytes=snapshot.revocation_bytes or 0,
+    )

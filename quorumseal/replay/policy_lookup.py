@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Loads past and present policies from the store.
+
+These functions do not verify signatures, because each policy entry was verified before it was stored.
+"""
+
+from functools import lru_cache
+from typing import Final
+
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import Entry, read_entry
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.root_chain import SignedPolicy
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.replay import index_keys
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.statements.policy_settings import agent_keys_of
+from quorumseal.statements.size_limits import policy_bytes
+
+MAX_CACHED_POLICIES: Final = 32
+RELEASE_KEY: Final = "the releases"
+"""The placeholder for the owner of a release key. It contains a space, so no signer can have this name."""
+_policy_cache: Final[dict[str, Policy]] = {}
+"""Recently used policies, keyed by digest. A digest determines its policy in any log."""
+
+
+class LoggedPolicy(Frozen):
+    """A policy entry from the store, with access to the policy and the root that it contains."""
+
+    stored: StoredEntry
+    signed: SignedPolicy
+
+    @classmethod
+    def of(cls, stored: StoredEntry) -> "LoggedPolicy":
+        """Read the policy in a stored policy entry, without parsing the outcomes that it inherited."""
+        start, end = locate_inherited(stored.data)
+        return cls(stored=stored, signed=_read_signed(stored.data[:start] + stored.data[end:]))
+
+    @property
+    def position(self) -> int:
+        return self.stored.position
+
+    @property
+    def entry(self) -> Entry:
+        return self.stored.entry
+
+    @property
+    def policy(self) -> Policy:
+        return read_policy(self.signed.policy.payload)
+
+    @property
+    def root(self) -> Root:
+        return read_root(self.signed.roots[-1].payload)
+
+    @property
+    def file_bytes(self) -> int:
+        """How much of a bundle or status file is used by this policy, its roots, and the proofs, at most."""
+        return policy_bytes(self.signed.roots, self.root, self.signed.policy.payload, self.policy)
+
+
+def locate_inherited(entry: bytes) -> tuple[int, int]:
+    """Return the range of bytes in which a verified policy entry lists its inherited outcomes.
+
+    Parsing tens of thousands of outcomes would add a second to every command. The range is exact, because
+    the entry is canonical JSON, and the kernel has checked that it has no unknown fields and no free text.
+    """
+    before, end = b'"body":{"inherited":[', entry.rfind(b'],"policy":{')
+    start = entry.find(before) + len(before)
+    require(len(before) <= start <= end, "format.malformed")
+    return start, end
+
+
+@lru_cache(maxsize=MAX_CACHED_POLICIES)
+def _read_signed(entry: bytes) -> SignedPolicy:
+    return SignedPolicy.read(FieldReader(read_entry(entry).body))
+
+
+@lru_cache(maxsize=MAX_CACHED_POLICIES)
+def read_policy(payload: bytes) -> Policy:
+    """Parse a policy's payload, with caching. This does not verify any signature."""
+    return read_payload(payload, Policy)
+
+
+@lru_cache(maxsize=MAX_CACHED_POLICIES)
+def read_root(payload: bytes) -> Root:
+    """Parse a root's payload, with caching. This does not verify any signature."""
+    return read_payload(payload, Root)
+
+
+def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
+    """Return the logged policy that has this digest, or raise ``policy.unknown``."""
+    found = history.find(index_keys.policy(digest))
+    require(bool(found), "policy.unknown", policy=digest)
+    return LoggedPolicy.of(found[0])
+
+
+def policy_with_digest(history: LogHistory, digest: str) -> Policy:
+    """Return the policy that a stored entry names. Usually, this does not have to read the policy's entry."""
+    policy = _policy_cache.get(digest)
+    if policy is None:
+        if len(_policy_cache) >= MAX_CACHED_POLICIES:
+            _policy_cache.clear()
+        policy = _policy_cache[digest] = load_policy(history, digest).policy
+    return policy
+
+
+def all_policies(history: LogHistory) -> list[LoggedPolicy]:
+    """Return every policy in the store, oldest first."""
+    return [LoggedPolicy.of(stored) for stored in history.find(index_keys.POLICIES)]
+
+
+def policies_changing(history: LogHistory, *subjects: str) -> list[LoggedPolicy]:
+    """Return the policies that add, drop, or move the keys of the given subjects, oldest first.
+
+    A subject is a key ID, the digest of a second key, or an owner's name. Every other policy lists those keys
+    as its predecessor did, so the result shows all the ways in which they have ever been listed. If the
+    store has an old index, the result contains all policies, which show the same.
+    """
+    if subjects and has_old_index(history):
+        return all_policies(history)
+    found = (stored for subject in subjects for stored in history.find(index_keys.listing(subject)))
+    entries = {stored.position: stored for stored in found}
+    return [LoggedPolicy.of(entries[position]) for position in sorted(entries)]
+
+
+def has_old_index(history: LogHistory) -> bool:
+    """Return whether a store was begun by a version without the index keys ``listing`` and ``released_file``.
+
+    In such a store, a lookup would silently miss former keys and shared files, so callers must scan instead.
+    """
+    (first,) = history.find(index_keys.POLICIES, before=1)
+    founder = LoggedPolicy.of(first).root.signers[0].name
+    return not history.find(index_keys.listing(founder), before=1)
+
+
+def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:
+    """Return every root, signing, agent, and release key as (use, name of its owner, key)."""
+    return [
+        *(("root", signer.name, key) for signer in root.signers for key in signer.keys),
+        *(("signing", signer.name, key) for signer in policy.signers for key in signer.keys),
+        *(("agent", agent.name, agent.key) for agent in agent_keys_of(policy)),
+        *(("release", RELEASE_KEY, listed.key) for listed in policy.release_keys),
+    ]
+
+
+def all_logs(history: LogHistory) -> list[LoggedPolicy]:
+    """Return the first policy of each of the organization's logs, oldest first."""
+    return [LoggedPolicy.of(stored) for stored in history.find(index_keys.LOGS)]
+
+
+def find_first_position(history: LogHistory, origin: str) -> int | None:
+    """Return the position of the first entry of the log with this origin, or None if there is no such log."""
+    return next((stored.position for stored in history.find(index_keys.origin(origin))), None)
+
+
+def is_planned_log(old: Policy, new: Policy) -> bool:
+    """Return whether a policy starts a new log with the same log key, which recovery never does."""
+    return old.log.origin != new.log.origin and old.log.key == new.log.key

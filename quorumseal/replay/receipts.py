@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for who may sign a receipt or a go-ahead, the two declarations about the delivery of a release.
+
+Every reader of the log applies these rules. One publisher therefore cannot make another publisher skip a
+delivery by reporting it as done, even with the coordinator's help. ``delivery`` interprets the declarations.
+"""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.errors import require
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.statements import Request
+from quorumseal.replay.ceremony_state import CeremonyState, release_name
+from quorumseal.statements.notes import DeliveryOutcome, GoAhead, Receipt, Unreadable
+from quorumseal.statements.policy_settings import PolicySettings, Target
+
+MAX_REQUEST_AGE: Final = timedelta(days=30)
+"""How long after its request a release can be delivered. This limits the use of one approver's stolen key."""
+MAX_ATTEMPTS: Final = 3
+MAX_RECEIPTS: Final = 200
+"""The limit for each request and target."""
+MAX_GO_AHEADS_PER_SIGNER: Final = 20
+
+
+def published_targets(settings: PolicySettings | Unreadable, product: str) -> tuple[Target, ...]:
+    """Return a product's targets that have a publisher. Unreadable settings have no targets."""
+    targets = () if isinstance(settings, Unreadable) else settings.targets_of(product)
+    return tuple(target for target in targets if target.publisher)
+
+
+def people_who_may_publish(request: Request, policy: Policy) -> frozenset[str]:
+    """Return the people who have a role in the quorum that a policy requires for a request.
+
+    Machine signers are excluded, because the coordinator has the key of the machine signer for CI jobs.
+    """
+    rule = policy.find_rule(request.action, request.product)
+    roles = {requirement.role for requirement in rule.quorum} if rule else set()
+    return frozenset(signer.name for signer in policy.signers if signer.roles & roles and not signer.machine)
+
+
+def check_deliverable_by(deadline: datetime, request: Request, settings: PolicySettings | Unreadable) -> None:
+    """Refuse a deadline at which a release could still be approved, but could no longer be delivered."""
+    if request.action.releases and published_targets(settings, request.product):
+        latest = request.signed_at + MAX_REQUEST_AGE
+        require(deadline <= latest, "delivery.deadline", release=release_name(request), latest=latest)
+
+
+def check_delivery_declaration(
+    declaration: Receipt | GoAhead,
+    ceremony: CeremonyState,
+    policy: Policy,
+    settings: PolicySettings | Unreadable,
+    *,
+    at: datetime,
+) -> None:
+    """Check that a receipt or go-ahead is allowed for a ceremony under the active policy."""
+    request, release, signer = ceremony.request, ceremony.release, declaration.signer
+    require(ceremony.is_committed and request.action.releases, "delivery.unapproved", release=release)
+    targets = published_targets(settings, request.product)
+    require(bool(targets), "delivery.no_publisher", product=request.product)
+    if isinstance(declaration, Receipt):
+        is_own = any((target.name, target.publisher) == (declaration.target, signer) for target in targets)
+        require(is_own, "receipt.not_allowed")
+        used = sum(receipt.target == declaration.target for receipt in ceremony.declarations(Receipt))
+        # An attempt may start only if there is room left for its result and for a withdrawal.
+        reserved = 1 + MAX_ATTEMPTS if declaration.outcome is DeliveryOutcome.STARTED else 0
+        require(used + reserved < MAX_RECEIPTS, "receipt.too_many", release=release)
+    else:
+        require(declaration.policy == policy.digest, "statement.policy")
+        require(signer in people_who_may_publish(request, policy), "publish.not_allowed", release=release)
+        require(at <= request.signed_at + MAX_REQUEST_AGE, "publish.too_old", release=release)
+        used = sum(go_ahead.signer == signer for go_ahead in ceremony.declarations(GoAhead))
+        require(used < MAX_GO_AHEADS_PER_SIGNER, "publish.too_many", release=release)

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Parsing and checks that are common to all statements: who may sign them, their dates, and their size."""
+
+from collections.abc import Set
+from datetime import datetime
+from typing import Final
+
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.kernel.documents import (
+    MAX_CLOCK_SKEW,
+    MAX_DOCUMENT_BYTES,
+    NOTHING,
+    Subject,
+    read_payload_about,
+    write_payload,
+)
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
+from quorumseal.proofs.strict_json.values import check_digest, digest_of
+from quorumseal.replay import index_keys
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.statements.notes import (
+    Declaration,
+    Extension,
+    GoAhead,
+    KeyBlock,
+    PublisherConfirmation,
+    Receipt,
+    Reminder,
+    Report,
+)
+
+MAX_REQUEST_BYTES: Final = 256 << 10
+MAX_STATEMENT_BYTES: Final = 4 << 10
+"""The size limit for a statement other than a request, excluding the artifacts that an approval repeats."""
+
+_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (
+    Extension,
+    Reminder,
+    Report,
+    Receipt,
+    GoAhead,
+    KeyBlock,
+    PublisherConfirmation,
+)
+
+
+def find_decided_request(payload: bytes) -> str | None:
+    """Return the request digest in an unverified approval or rejection, or None for any other statement."""
+    value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
+    if not isinstance(value, dict) or value.get("predicateType") not in (Approval.TYPE, Rejection.TYPE):
+        return None
+    return check_digest(FieldReader(value).object("predicate").text("request"))
+
+
+def read_statement(payload: bytes) -> Statement:
+    """Parse a statement of any type without verifying it.
+
+    An approval's subjects are not checked, because that requires the request that it answers.
+    """
+    claimed = tuple(
+        map(Subject.read, FieldReader(read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject"))
+    )
+    kinds: dict[type[Statement], tuple[Subject, ...]] = {Approval: claimed}
+    kinds |= dict.fromkeys((Request, Rejection, *_DECLARATIONS), NOTHING)
+    return read_payload_about(payload, kinds)
+
+
+def read_declaration(payload: bytes) -> Declaration:
+    """Parse a declaration without verifying its signature."""
+    return read_payload_about(payload, dict.fromkeys(_DECLARATIONS, NOTHING))
+
+
+def open_declaration(envelope: Envelope, policy: Policy) -> tuple[Declaration, Key]:
+    """Verify a declaration's signature, and return the declaration and the policy's key that signed it."""
+    signed = policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+    if not signed:
+        raise QuorumsealError("statement.signature")
+    return read_declaration(envelope.payload), signed[0].key
+
+
+def check_statement(
+    statement: Statement, key: Key, policy: Policy, blocked: Set[str], *, at: datetime
+) -> None:
+    """Check that the key may sign this statement, and that the statement's date and size are acceptable."""
+    name = statement.signer
+    is_listed = any(signer.name == name and key in signer.keys for signer in policy.signers)
+    require(is_listed, "key.unlisted", signer=name)
+    require(key.id not in blocked, "key.blocked", signer=name)
+    # A compromised approval page can make a passkey sign anything, so passkeys may only approve or reject
+    # (C6).
+    require(not key.is_passkey or isinstance(statement, Approval | Rejection), "statement.passkey")
+    # Rejections are exempt from the date check, so that a wrong clock cannot prevent a veto.
+    is_timely = statement.signed_at <= at + MAX_CLOCK_SKEW or isinstance(statement, Rejection)
+    require(is_timely, "statement.time", dated=statement.signed_at, now=at)
+    limit = MAX_REQUEST_BYTES if isinstance(statement, Request) else MAX_STATEMENT_BYTES
+    require(len(write_payload(statement)) <= limit, "statement.too_large", limit=limit)
+
+
+def check_new(statement: Statement, history: LogHistory) -> None:
+    """Raise ``statement.repeated`` if the statement has already taken effect in the log."""
+    require(not history.find(index_keys.statement(statement.digest)), "statement.repeated")
+
+
+def is_logged(envelope: Envelope, history: LogHistory) -> bool:
+    """Return whether the log contains this statement in a place where it takes effect.
+
+    For example, a decision counts as logged only if it is in the ceremony of the request that it answers.
+    """
+    return bool(history.find(index_keys.statement(digest_of(envelope.payload))))

@@ -1,0 +1,311 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The gRPC client with which an agent calls the coordinator.
+
+The coordinator is untrusted, so the client limits the duration and size of every response and checks its
+structure. The client does not verify signatures or log entries. The agent's replica of the log does that.
+"""
+
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from functools import cached_property
+from typing import Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from quorumseal.addon_registry import SIDECAR_FILES
+from quorumseal.errors import FormatError, QuorumsealError, require
+from quorumseal.kernel.signers import MAX_SIGNERS
+from quorumseal.proofs.log.merkle import HASH_SIZE
+from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json
+from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
+from quorumseal.rpc.artifact_transfer import upload_release
+from quorumseal.rpc.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
+from quorumseal.rpc.protobuf_conversion import (
+    MAX_DIGESTS_PER_CALL,
+    MAX_WAIT_SECONDS,
+    at_most,
+    read_envelope,
+    read_object,
+    write_duration,
+    write_envelope,
+)
+from quorumseal.rpc.rpc_failover import RETRY_SECONDS, ChannelPool
+from quorumseal.rpc.transport import (
+    COMMAND_SECONDS,
+    ArtifactChunk,
+    CoordinatorTimeBudget,
+    LogPage,
+    PendingDelivery,
+    PendingPolicyChanges,
+    PublishedRelease,
+)
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.rules.proposal_document import Proposal
+from quorumseal.statements.attachments import Attachment
+
+CALL_SECONDS: Final = 10.0
+TRANSFER_SECONDS: Final = 45.0
+"""The total time allowed for one ``get_attachments`` call, which may download large attachments."""
+PUT_ARTIFACT_SECONDS: Final = 120.0
+"""The coordinator may have to hash the largest possible file before it responds."""
+MIN_BYTES_PER_SECOND: Final = 128 << 10
+"""The slowest supported upload speed. An RPC's timeout is extended according to the size of its request."""
+MAX_PAGE_ENTRIES: Final = 10_000
+MAX_FRONTIER_HASHES: Final = 64
+MAX_PROPOSALS: Final = 256
+MAX_PLACES: Final = 16
+
+_Response = TypeVar("_Response", bound=Message)
+
+
+class GrpcTransport:
+    """A thread-safe implementation of ``Transport`` over gRPC. See ``Transport`` for its methods."""
+
+    def __init__(self, channels: ChannelPool) -> None:
+        self._channels = channels
+
+    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+        wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
+        request = wire.ReadLogRequest(
+            origin=origin or "",
+            start_index=start,
+            max_wait=write_duration(wait_seconds),
+            skip_old_logs=origin is None,
+        )
+        page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
+        with _parsing_response():
+            frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
+            require(all(len(node_hash) == HASH_SIZE for node_hash in frontier), "coordinator.answer")
+            require(
+                page.start_index <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES,
+                "coordinator.answer",
+            )
+            return LogPage(
+                origin=page.origin and check_log_origin(page.origin),
+                start=page.start_index,
+                entries=at_most(MAX_PAGE_ENTRIES, page.entries),
+                frontier=frontier,
+                checkpoint=page.checkpoint,
+                is_last=page.is_last_page,
+            )
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        attached = [attachment.data for attachment in attachments]
+        request = wire.SubmitStatementRequest(statement=write_envelope(envelope), attachments=attached)
+        self._call(request, wire.SubmitStatementResponse)
+
+    def cosign(self, note: bytes) -> None:
+        self._call(wire.SubmitCosignatureRequest(checkpoint=note), wire.SubmitCosignatureResponse)
+
+    def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        found: dict[str, Attachment] = {}
+        remaining, allow_large = sorted(set(digests)), False
+        ends_at = time.monotonic() + TRANSFER_SECONDS
+        while remaining:
+            batch, remaining = remaining[:MAX_DIGESTS_PER_CALL], remaining[MAX_DIGESTS_PER_CALL:]
+            seconds = min(TRANSFER_SECONDS if allow_large else CALL_SECONDS, ends_at - time.monotonic())
+            if seconds <= 0:
+                raise self._channels.unreachable("slow")
+            request = wire.BatchGetAttachmentsRequest(digests=batch, allow_large=allow_large)
+            answer = self._call(request, wire.BatchGetAttachmentsResponse, seconds)
+            with _parsing_response():
+                sent = [Attachment(data=data) for data in at_most(len(batch), answer.attachments)]
+                deferred = set(at_most(len(batch), answer.deferred_digests)).intersection(batch)
+            found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
+            require(not allow_large or len(deferred) < len(batch), "coordinator.answer")
+            remaining, allow_large = [*sorted(deferred), *remaining], bool(deferred)
+        return found
+
+    def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
+        sent = wire.PutArtifactRequest(
+            request_digest=request,
+            digest=f"sha256:{sha256.hex()}",
+            size=chunk.size,
+            offset=offset,
+            data=chunk.data,
+        )
+        return self._call(
+            sent, wire.PutArtifactResponse, PUT_ARTIFACT_SECONDS, self._transfer_channels
+        ).received_size
+
+    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
+        request = wire.GetArtifactRequest(digest=f"sha256:{sha256.hex()}", offset=offset)
+        answer = self._call(request, wire.GetArtifactResponse, TRANSFER_SECONDS, self._transfer_channels)
+        return ArtifactChunk(size=answer.size, data=answer.data)
+
+    @cached_property
+    def _transfer_channels(self) -> ChannelPool:
+        return self._channels.for_transfers()
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        answer = self._call(wire.GetBundleRequest(request_digest=request or ""), wire.GetBundleResponse)
+        with _parsing_response():
+            require("/" not in answer.bundle_name, "coordinator.answer")
+            return PublishedRelease(
+                bundle_name=answer.bundle_name and check_artifact_name(answer.bundle_name),
+                bundle=answer.bundle,
+                status=answer.status_file,
+                places=at_most(MAX_PLACES, answer.published_locations),
+                # Files with other names are dropped. Otherwise, a malicious coordinator could overwrite an
+                # artifact, or plant a program or a shortcut among the files that a release's owner publishes.
+                beside=tuple(
+                    sorted(file for file in answer.sidecar_files.items() if file[0] in SIDECAR_FILES)
+                ),
+                undelivered=tuple(
+                    PendingDelivery(add_on=check_name(name), trouble=answer.pending_add_ons[name])
+                    for name in at_most(MAX_PLACES, sorted(answer.pending_add_ons))
+                ),
+            )
+
+    def get_pending(self) -> PendingPolicyChanges:
+        answer = self._call(wire.GetPendingChangesRequest(), wire.GetPendingChangesResponse)
+        with _parsing_response():
+            proposals = at_most(MAX_PROPOSALS, answer.proposals)
+            return PendingPolicyChanges(
+                proposals=tuple(read_object(proposal, Proposal) for proposal in proposals),
+                enrollments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrollments))),
+                invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited_names))),
+            )
+
+    def put_proposal(self, proposal: Proposal) -> None:
+        request = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json()))
+        self._call(request, wire.SubmitProposalResponse)
+
+    def needs_signing_key(self) -> bool:
+        """Ask whether the caller's invitation is for a signer. An auditor does not need a signing key."""
+        return self._call(wire.GetInvitationRequest(), wire.GetInvitationResponse).needs_signing_key
+
+    def enroll(self, enrollment: Envelope) -> None:
+        self._call(wire.EnrollRequest(enrollment=write_envelope(enrollment)), wire.EnrollResponse)
+
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        request = wire.CallAddOnRequest(add_on=add_on, message=message, max_wait=write_duration(wait_seconds))
+        return self._call(request, wire.CallAddOnResponse, CALL_SECONDS + wait_seconds).message
+
+    def close(self) -> None:
+        self._channels.close()
+
+    def _call(
+        self,
+        request: Message,
+        kind: type[_Response],
+        seconds: float = CALL_SECONDS,
+        channels: ChannelPool | None = None,
+    ) -> _Response:
+        channels = channels or self._channels
+        method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
+        channels.time_budget.add(sending := len(data) / MIN_BYTES_PER_SECOND)
+        answer = channels.call(method, data, seconds=seconds + sending)
+        with _parsing_response():
+            return kind.FromString(answer)
+
+
+def connect(
+    address: str,
+    certificate_pem: bytes | None,
+    organisation: str,
+    agent_key: PrivateKey,
+    *,
+    patience: float = RETRY_SECONDS,
+    allowance: CoordinatorTimeBudget | None = None,
+) -> GrpcTransport:
+    """Create a transport to the coordinator. No network connection is made until the first RPC.
+
+    Args:
+        address: One or more ``HOST:PORT`` addresses, separated by commas.
+        certificate_pem: The coordinator's pinned certificate, or None to use the system's authorities.
+        organisation: The organization's name.
+        agent_key: The key that authenticates the RPCs.
+        patience: How many seconds to keep retrying after all addresses have failed once.
+        allowance: The limit on the total time spent in RPCs. By default, there is no limit.
+    """
+    time_budget = allowance or CoordinatorTimeBudget()
+    pool = ChannelPool(address, certificate_pem, organisation, agent_key, patience, time_budget)
+    return GrpcTransport(pool)
+
+
+def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:
+    """Ask the coordinator whether an invitation is for a signer, as opposed to an auditor.
+
+    Raises ``QuorumsealError`` if the invitation has been used or has expired.
+    """
+    address, organisation = invitation.address, invitation.organisation
+    budget = CoordinatorTimeBudget(COMMAND_SECONDS)
+    transport = connect(address, certificate_pem, organisation, invitation.key, allowance=budget)
+    with closing(transport) as connection:
+        return connection.needs_signing_key()
+
+
+def start_for_job(
+    address: str,
+    fingerprint: bytes,
+    header: str,
+    request: wire.RequestReleaseForJobRequest,
+    files: Mapping[bytes, str] | None = None,
+) -> bool:
+    """Request a release for a CI job, which authenticates with the OIDC token in ``header``.
+
+    Then upload ``files``, which maps hashes to paths. The result is whether the coordinator issued a ticket
+    for the upload. It issues none for a token that was already in the log.
+    """
+    certificate = fetch_certificate(address, fingerprint)
+    channels = ChannelPool(address, certificate, "", header, RETRY_SECONDS, CoordinatorTimeBudget())
+    with closing(GrpcTransport(channels)) as connection:
+        answer = connection._call(request, wire.RequestReleaseForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001
+        require(answer.upload_token.isascii() and answer.upload_token.isprintable(), "coordinator.answer")
+        if answer.upload_token and files:
+            upload_release(
+                GrpcTransport(channels.for_transfers(answer.upload_token)), answer.request_digest, files
+            )
+    return bool(answer.upload_token)
+
+
+def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:
+    """Download the coordinator's certificate, and return it as PEM if it matches the fingerprint.
+
+    Each of the comma-separated addresses is tried in order. If the fingerprint is empty, the function returns
+    None, which means that the coordinator's certificate must come from a public certificate authority.
+    """
+    if not fingerprint:
+        return None
+    error = QuorumsealError("coordinator.unreachable", address=address_list, cause="closed")
+    addresses = read_addresses(address_list)
+    for address in addresses:
+        certificate = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
+        if certificate is not None and certificate_fingerprint(certificate) == fingerprint:
+            return certificate
+        if certificate is not None:
+            error = QuorumsealError("coordinator.other_certificate", address=address)
+    raise error
+
+
+def _find_certificate(address: str, seconds: float) -> bytes | None:
+    import socket
+    import ssl
+
+    host, _, port = address.rpartition(":")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE  # The caller compares the certificate with the expected fingerprint.
+    context.set_alpn_protocols(["h2"])
+    try:
+        with (
+            socket.create_connection((host.strip("[]"), int(port)), timeout=seconds) as plain,
+            context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
+        ):
+            return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()
+    except (OSError, ValueError):
+        return None
+
+
+@contextmanager
+def _parsing_response() -> Iterator[None]:
+    """Report a malformed response as ``coordinator.answer``, without quoting any of its untrusted content."""
+    try:
+        yield
+    except (DecodeError, FormatError):
+        raise QuorumsealError("coordinator.answer") from None

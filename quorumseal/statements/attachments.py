@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Attachments: free text, findings, and evidence files that a statement refers to by digest.
+
+Every agent keeps a permanent copy of the log, so attachments are stored outside it, where they can be erased.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.errors import require
+from quorumseal.kernel.statements import Request, Statement
+from quorumseal.proofs.signatures.encodings import Base64
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.statements.notes import attachments_of, request_notes, require_readable
+
+SALT_BYTES: Final = 16
+MAX_ATTACHED_BYTES: Final = 16 << 20
+"""The limit on the total size of one statement's attachments."""
+MAX_TEXT_BYTES: Final = 256 << 10
+"""The size limit for an attachment other than evidence, such as a reason, an incident report, or findings."""
+
+
+class Attachment(JsonObject):
+    """Salted content that a statement refers to by digest.
+
+    The random salt prevents anyone from recovering erased content by hashing guesses and comparing them with
+    the digest, which stays in the log.
+    """
+
+    data: Base64
+    """The salt, followed by the content."""
+
+    @classmethod
+    def of(cls, content: bytes, *, salt: bytes) -> "Attachment":
+        if len(salt) != SALT_BYTES:
+            raise ValueError(f"a salt must be {SALT_BYTES} bytes long")
+        return cls(data=salt + content)
+
+    @property
+    def digest(self) -> str:
+        return digest_of(self.data)
+
+    @property
+    def content(self) -> bytes:
+        return self.data[SALT_BYTES:]
+
+
+def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -> None:
+    """Reject attachments that are too large or that the statement does not refer to.
+
+    An attachment that the statement refers to may be missing.
+    """
+    sizes = {attachment.digest: len(attachment.data) for attachment in attachments}
+    require(sizes.keys() <= attachments_of(statement), "attachment.unnamed")
+    require(sum(sizes.values()) <= MAX_ATTACHED_BYTES, "attachment.too_large", limit=MAX_ATTACHED_BYTES)
+    notes = require_readable(request_notes(statement)) if isinstance(statement, Request) else None
+    evidence = {evidence.attachment for evidence in notes.evidence} - {notes.reason} if notes else set()
+    texts = (size for digest, size in sizes.items() if digest not in evidence)
+    require(max(texts, default=0) <= MAX_TEXT_BYTES, "attachment.too_large", limit=MAX_TEXT_BYTES)

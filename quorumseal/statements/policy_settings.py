@@ -1,0 +1,377 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The policy settings, which are stored in the ``notes`` field of a policy.
+
+The policy administrators sign the settings along with the policy. The settings tell the coordinator and the
+agents how to behave, but the kernel's verification rules ignore them.
+"""
+
+import re
+from contextlib import suppress
+from datetime import timedelta
+from fnmatch import fnmatchcase
+from typing import Annotated, Final, TypeAlias
+
+from quorumseal.errors import FormatError, QuorumsealError
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject, Name, hex_format
+from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration, Duration
+from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, files_in, images_in
+from quorumseal.statements.notes import Unreadable, read_notes, require_readable
+
+_REPOSITORY: Final = (
+    r"[a-z0-9][a-z0-9.-]*(/[A-Za-z0-9._~-]+)+(?<!\.git)(@refs/(heads|tags)/([A-Za-z0-9@._/+#-]+\*?|\*))?"
+)
+_HOST: Final = r"[a-z0-9][a-z0-9.:-]*"
+_NUMBER: Final = r"[1-9][0-9]{0,19}"
+_JOB_FIELD_FORMATS: Final = {
+    "forge": ("github|gitlab", "github or gitlab"),
+    # HTTPS is required because an attacker who could replace the issuer's keys in transit could forge tokens.
+    "issuer": (r"(https://[a-z0-9.-]+|http://127\.0\.0\.1)(:\d+)?(/[\w.~-]+)*", "https://gitlab.com"),
+    "repository": (_HOST + r"(/[\w.~-]+)+(?<!\.git)", "github.com/acme/widget"),
+    "repository_id": (_NUMBER, "456789"),
+    "workflow": (r"[\w.-]+(/[\w.-]+)*", ".github/workflows/release.yml"),
+}
+_PATTERN_PART: Final = r"[\w*!()+,=@^~][\w*!()+,=@^~.-]{0,254}"
+# Bundles contain the policy, so a location must not be able to hold a password or a query string. An "@" can
+# only start the address, as it does in the name of a scoped npm package. The URL of a registry may follow.
+LOCATION: Final = r"[a-z][a-z0-9]{0,15}:@?\w[\w.~+:/-]{0,254}( https?://\w[\w.~+:/-]{0,254})?"
+_STATUS_URL: Final = r"https://[a-z0-9.-]{1,253}(:\d{1,5})?/[\w.~/-]{1,255}"
+_IMAGE_REPOSITORY: Final = r"(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+)(:[0-9]{1,5})?(/[a-z0-9][a-z0-9._-]*)+"
+MIN_KEY_THRESHOLD: Final = 2
+MAX_HOLDERS: Final = 50
+MAX_PATTERNS: Final = 100
+EVERYONE: Final = "everyone"
+"""The implicit role that every person has. Machine signers do not have it."""
+PUBLISHERS: Final = "publishers"
+"""The role of the machine signers that deliver releases. It may not request, approve, or veto anything."""
+Confirmation: TypeAlias = Annotated[bytes, hex_format(64)]
+
+
+class AgentKey(JsonObject):
+    """The key with which a signer's agent authenticates to the coordinator and, as a witness, cosigns."""
+
+    name: Name
+    key: Key
+
+
+class SourceRepository(JsonObject):
+    """The repository, and optionally the branches or tags, that a product's build provenance must name."""
+
+    product: Name
+    repository: str
+
+    def check(self) -> None:
+        # A repository in any other format would never match the provenance, so every check would fail.
+        if not re.fullmatch(_REPOSITORY, self.repository):
+            raise FormatError(
+                f"the source of {self.product} must look like github.com/acme/widget@refs/tags/*"
+            )
+
+
+class TrustedCiJob(JsonObject):
+    """A CI job that may request a product's releases by presenting an OIDC token from its CI provider."""
+
+    product: Name
+    machine: Name
+    """The machine signer that signs the job's requests.
+
+    The coordinator has this signer's key, so agents rely on the job's token instead of the signature.
+    """
+    forge: str
+    issuer: str
+    repository: str
+    repository_id: str
+    """The repository's numeric ID. Unlike the name, the ID cannot be taken over by a different repository."""
+    workflow: str
+
+    @property
+    def host(self) -> str:
+        return self.repository.partition("/")[0]
+
+    def check(self) -> None:
+        for name, (pattern, example) in _JOB_FIELD_FORMATS.items():
+            if not re.fullmatch(pattern, getattr(self, name), re.ASCII):
+                setting = "provider" if name == "forge" else name
+                raise FormatError(f"the {setting} of the CI job for {self.product} must look like {example}")
+
+
+class CiAccount(JsonObject):
+    """Links a person's signer name to their numeric account ID at a CI provider."""
+
+    host: str
+    name: Name
+    number: str
+
+    def check(self) -> None:
+        if not re.fullmatch(f"{_HOST} {_NUMBER}", f"{self.host} {self.number}"):
+            raise FormatError(
+                f'an account must look like {self.name} = "583231" under [accounts."github.com"]'
+            )
+
+
+class Target(JsonObject):
+    """A destination, such as a package registry, and the files of a product's releases that belong there."""
+
+    name: Name
+    product: Name
+    files: Annotated[tuple[str, ...], Bounds(0, MAX_PATTERNS)]
+    """Patterns for artifact names, in which ``{version}`` is the version and ``*`` is part of a name."""
+    location: str | None = None
+    """Where users get the files, such as ``pypi:widget``. It is shown to approvers, and is not a command."""
+    publisher: Name | None = None
+    """The machine signer that delivers approved releases, or None if people deliver them by other means."""
+    manual: bool | None = None
+    """Whether the publisher waits for ``quorumseal publish`` even when the approvals are recent."""
+    break_glass: bool | None = None
+    """Whether break-glass releases belong here, so the publisher delivers and the monitor accepts them."""
+    staging: str | None = None
+    """For an image target, which has no ``files``, the repository to which CI pushes the candidates."""
+    tags_start_requests: bool | None = None
+    """Whether the monitor ignores new Git tags that fit no approved version, because they start requests."""
+
+    def check(self) -> None:
+        # Approval prompts show these values, so they are limited to characters that cannot disguise anything.
+        for pattern in (pattern.replace("{version}", "1") for pattern in self.files):
+            if not re.fullmatch(f"{_PATTERN_PART}(/{_PATTERN_PART})*", pattern, re.ASCII):
+                raise FormatError(
+                    f"the files of the target {self.name} must look like widget-{{version}}-*.whl"
+                )
+        if self.location is not None and not re.fullmatch(LOCATION, self.location, re.ASCII):
+            raise FormatError(
+                f"the location of the target {self.name} must look like pypi:widget, without credentials"
+            )
+        if bool(self.files) == (self.staging is not None):
+            raise FormatError(f"the target {self.name} needs either files or, for an image, staging")
+        if self.staging is not None and not re.fullmatch(
+            f"{_IMAGE_REPOSITORY} oci:{_IMAGE_REPOSITORY}", f"{self.staging} {self.location}"
+        ):
+            raise FormatError(
+                f"the target {self.name} needs a staging like HOST/NAME, and a location like oci:HOST/NAME"
+            )
+        if self.publisher is None and self.manual:
+            raise FormatError(f"the target {self.name} needs a publisher to use manual")
+        if self.tags_start_requests and not str(self.location).startswith("git:"):
+            raise FormatError(f"the target {self.name} needs a git: location to use tags_start_requests")
+
+    def matches(self, request: Request) -> dict[str, tuple[Subject, ...]]:
+        """Return the request's artifacts that match each pattern. A pattern may match nothing.
+
+        Patterns match only files. The only pattern of an image target is its staging repository.
+        """
+        if self.staging is not None:
+            staged = (image for image in images_in(request.artifacts) if image.repository == self.staging)
+            return {self.staging: tuple(subject for image in staged for subject in image.subjects)}
+        return {
+            pattern: tuple(
+                artifact
+                for artifact in files_in(request.artifacts)
+                if _matches(pattern.replace("{version}", request.version), artifact.name)
+            )
+            for pattern in self.files
+        }
+
+
+def _matches(pattern: str, name: str) -> bool:
+    """Return whether a name matches a pattern in which only ``*`` is special, and never matches a slash."""
+    return pattern.count("/") == name.count("/") and fnmatchcase(name, re.sub(r"([?\[])", r"[\1]", pattern))
+
+
+class DkgAttestation(JsonObject):
+    """Evidence that the original key share holders created a key by distributed key generation (DKG).
+
+    It contains one confirmation from each holder's agent, ordered by the holders' names.
+    """
+
+    dealings: Digest
+    confirmations: Annotated[tuple[Confirmation, ...], Bounds(0, MAX_HOLDERS)]
+
+
+class KeyShareHolders(JsonObject):
+    """The signers whose agents hold shares of a threshold release key, which no single computer has."""
+
+    key: Digest
+    names: Annotated[frozenset[Name], Bounds(0, MAX_HOLDERS)]
+    needed: Annotated[int, Bounds(MIN_KEY_THRESHOLD, MAX_HOLDERS)]
+    """The threshold: the number of holders who must take part to create a signature."""
+    one_administrator: frozenset[Name]
+    """The holders whose computers are known to share one administrator, who could collect their shares."""
+    making: DkgAttestation
+
+
+class PolicySettings(JsonObject):
+    """The settings that the policy administrators sign in addition to the rules of the signed format.
+
+    A new setting must have the default ``None``, which writers omit. Older versions then stop only when an
+    organization uses the setting.
+    """
+
+    agents: tuple[AgentKey, ...] = ()
+    calendar: BusinessCalendar = BusinessCalendar()
+    deadline: Duration = BusinessDuration(count=3, in_days=True)
+    """The default time allowed for a request, if the requester does not specify a deadline."""
+    max_extensions: int = 2
+    turns: tuple[Name, ...] = ()
+    """The approval order: roles that are invited one after another. An early approval still counts."""
+    veto_window: timedelta = timedelta(minutes=10)
+    """How long the coordinator waits for a veto after a break-glass request has reached its quorum."""
+    report_within: timedelta = timedelta(days=3)
+    """How soon after a break-glass release its report is due."""
+    break_glass_per_quarter: int = 3
+    at_once: bool | None = None
+    """Obsolete and ignored. It stays readable because every policy that 1.0.0rc1 signed contains it."""
+    unblocks: Annotated[frozenset[Digest], Bounds(1)] | None = None
+    """The IDs of the keys whose block ends when this policy is adopted. No later policy inherits them."""
+    drill: bool = False
+    """Whether this is a demo organization, in which one person has all the keys."""
+    sources: Annotated[tuple[SourceRepository, ...], Bounds(1)] | None = None
+    holders: KeyShareHolders | None = None
+    """The holders of the threshold release key. A policy can have at most one such key."""
+    jobs: Annotated[tuple[TrustedCiJob, ...], Bounds(1)] | None = None
+    accounts: Annotated[tuple[CiAccount, ...], Bounds(1)] | None = None
+    targets: Annotated[tuple[Target, ...], Bounds(1)] | None = None
+    status_url: str | None = None
+    """The URL of the status file, which agents copy into the trust files that they issue.
+
+    The administrators sign it, because whoever chooses this URL can see when consumers verify, and can make
+    their verification fail. A coordinator must not be able to change or remove it.
+    """
+    shipped: Digest | None = None
+    """The digest of ``shipped.txt``, which lists the registry items that the administrators acknowledged."""
+    earlier_releases: Digest | None = None
+    """For the first policy of a planned log, the digest of its list in ``rules.earlier_releases``."""
+    blocks: Annotated[frozenset[Digest], Bounds(1)] | None = None
+    """For the first policy of a new log, the IDs of the keys that stay blocked."""
+
+    def check(self) -> None:
+        if self.status_url is not None and not re.fullmatch(_STATUS_URL, self.status_url, re.ASCII):
+            raise FormatError("status_url must look like https://releases.acme.example/bundles/status.json")
+        # Receipts identify a target by its name.
+        if len({target.name for target in self.targets or ()}) < len(self.targets or ()):
+            raise FormatError("two targets have the same name")
+
+    @property
+    def publishers(self) -> frozenset[str]:
+        """The machine signers that deliver to at least one target."""
+        return frozenset(target.publisher for target in self.targets or () if target.publisher)
+
+    @property
+    def job_machines(self) -> frozenset[str]:
+        """The machine signers of CI jobs, whose requests for any product need a token to be approved."""
+        return frozenset(job.machine for job in self.jobs or ())
+
+    def job_of(self, product: str) -> TrustedCiJob | None:
+        """Return the CI job that may request a product's releases, or None if there is none."""
+        return next((job for job in self.jobs or () if job.product == product), None)
+
+    def targets_of(self, product: str) -> tuple[Target, ...]:
+        """Return the destinations of a product's releases."""
+        return tuple(target for target in self.targets or () if target.product == product)
+
+    def targets_for(self, request: Request) -> tuple[Target, ...]:
+        """Return the targets that a request's files are meant for. A revocation or hold has none."""
+        targets = self.targets_of(request.product) if request.action.releases else ()
+        return tuple(target for target in targets if target.break_glass or not request.action.is_temporary)
+
+    def source_of(self, product: str) -> str | None:
+        """Return the repository that a product's provenance must name, or None if there is no requirement."""
+        return next((source.repository for source in self.sources or () if source.product == product), None)
+
+
+class _AgentList(JsonObject):
+    """The ``agents`` field of the settings, whose format is the same in every version."""
+
+    agents: tuple[AgentKey, ...]
+
+
+class _BlockLists(JsonObject):
+    """The ``blocks`` and ``unblocks`` fields of the settings, whose format is the same in every version."""
+
+    blocks: frozenset[Digest] | None = None
+    unblocks: frozenset[Digest] | None = None
+
+
+def settings_of(policy: Policy) -> PolicySettings | Unreadable:
+    """Return a policy's settings, or ``Unreadable`` if this version cannot read all of them."""
+    return read_notes(policy, PolicySettings, if_absent=PolicySettings())
+
+
+def published_images(request: Request, policy: Policy) -> list[RequestedImage]:
+    """Return a request's images under the references from which users pull them.
+
+    An image in a target's staging repository appears under the target's location, with the version as its
+    tag. The requester's tag is ignored, so that a requester cannot replace the image of another version. All
+    other images keep the reference in the request.
+
+    Args:
+        policy: The policy that the request names, so that every party computes the same references.
+    """
+    settings, tag = settings_of(policy), request.version.replace("+", "_")  # A tag cannot contain "+".
+    targets = () if isinstance(settings, Unreadable) else settings.targets_of(request.product)
+    published = []
+    for image in images_in(request.artifacts):
+        locations = sorted({str(target.location) for target in targets if target.staging == image.repository})
+        uris = [f"{IMAGE_SCHEME}{location.removeprefix('oci:')}:{tag}" for location in locations]
+        published += [RequestedImage(uri=uri, subjects=image.subjects) for uri in uris or [image.uri]]
+    return published
+
+
+def has_readable_settings(policy: Policy) -> bool:
+    return not isinstance(settings_of(policy), Unreadable)
+
+
+def require_settings(policy: Policy) -> PolicySettings:
+    """Return a policy's settings, or raise an error that tells the user to upgrade."""
+    return require_readable(settings_of(policy))
+
+
+def agent_keys_of(policy: Policy) -> tuple[AgentKey, ...]:
+    """Return the agent keys that a policy lists, even if its other settings are unreadable.
+
+    Key blocks can name agent keys, and replicas of every version must agree on which keys are blocked.
+    """
+    with suppress(QuorumsealError):
+        return _AgentList.read(FieldReader(policy.notes)).agents
+    return ()
+
+
+def unblocks_of(policy: Policy) -> frozenset[str]:
+    """Return the IDs of the keys whose block a policy ends, even if its other settings are unreadable."""
+    with suppress(QuorumsealError):
+        return _BlockLists.read(FieldReader(policy.notes)).unblocks or frozenset()
+    return frozenset()
+
+
+def blocks_of(policy: Policy) -> frozenset[str]:
+    """Return the IDs of the keys that stay blocked in a new log, even if other settings are unreadable."""
+    with suppress(QuorumsealError):
+        return _BlockLists.read(FieldReader(policy.notes)).blocks or frozenset()
+    return frozenset()
+
+
+def publishers_of(policy: Policy) -> list[str]:
+    """Return the names of the publishers that have keys.
+
+    A publisher counts even if no target names it, because it must still confirm the policy that removed its
+    last target.
+    """
+    machines = (signer for signer in policy.signers if signer.machine and signer.keys)
+    return [signer.name for signer in machines if PUBLISHERS in signer.roles]
+
+
+def is_demo(policy: Policy) -> bool:
+    """Return whether a policy belongs to a demo. Like the verifiers, this reads only that one setting."""
+    return (policy.notes or {}).get("drill") is True
+
+
+def products_of(policy: Policy) -> frozenset[str]:
+    """Return the products for which a policy has at least one rule."""
+    return frozenset(product for rule in policy.rules for product in rule.products)
+
+
+def status_url_of(policy: Policy) -> str | None:
+    """Return where users download the status file, or None if the policy does not say or is unreadable."""
+    return settings.status_url if isinstance(settings := settings_of(policy), PolicySettings) else None

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal verify --image``, which verifies an image with the bundle in its registry."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
+from quorumseal.frozen import replace
+from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
+from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
+from quorumseal.oci.reference import ImageReference, find_reference, read_reference, tag_fits
+from quorumseal.oci.referrers import fetch_attachments
+from quorumseal.oci.registry import Repository
+from quorumseal.statements.image_file_split import RequestedImage, digest_text
+from quorumseal.statements.policy_settings import published_images
+from quorumseal.system.files import read_bytes
+from quorumseal.verification.bundle_discovery import check_bundle_name
+from quorumseal.verification.error_messages import explaining
+from quorumseal.verification.trust_context import TrustContext
+from quorumseal.verification.verify import VerificationResult, VerifyOptions, describe_expected_release
+
+BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
+MAX_VERIFICATION_SECONDS: Final = 20.0
+"""The time budget for all registry requests about one image."""
+_IN_REGISTRY: Final = "the bundle in the registry"
+
+
+def verify_image_reference(address: str, context: TrustContext, options: VerifyOptions) -> VerificationResult:
+    """Verify that the image reference ``address`` belongs to an approved release.
+
+    Anyone with push access can attach arbitrary data to an image, so each attached bundle is verified
+    separately, and the first bundle that passes is used. ``options.bundle`` replaces the attachments.
+    """
+    reference = read_reference(address)
+    repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
+    digest = repository.fetch_manifest(reference.tag_or_digest).digest
+    bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
+    if options.bundle is not None:
+        with explaining(organisation=context.trust.organisation, document=options.bundle):
+            bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
+    error: UserFacingError = ImageError(
+        "bundle.missing",
+        "no bundle for it was found in its registry",
+        "The image may be unreleased or revoked. If you have its bundle, specify the file with --bundle.",
+    )
+    for data in bundles:
+        try:
+            return _verify_with_bundle(data, address, digest, context, options)
+        except UserFacingError as failure:
+            # An invalid attachment must not hide the error that says that the release was revoked.
+            if exit_code_of(failure.code) is ExitCode.REVOKED or not error.code.startswith("release."):
+                error = failure
+    raise error
+
+
+def _verify_with_bundle(
+    data: bytes, address: str, digest: str, context: TrustContext, options: VerifyOptions
+) -> VerificationResult:
+    at, source = options.at, options.bundle or _IN_REGISTRY
+    inputs = VerificationInput(
+        files=(),
+        needs_files=False,
+        product=options.product,
+        version=options.version,
+        allow_break_glass=options.allow_break_glass,
+    )
+    with explaining(
+        organisation=context.trust.organisation,
+        **context.hints,
+        document=options.bundle or "bundle",
+        kind="a bundle",
+        now=at,
+        wanted=describe_expected_release(inputs),
+        path="it",
+    ):
+        release = verify(data, context.trust, inputs, status=context.status, at=at)
+        request = release.commit.ceremony.request
+        image, artifact = _match(
+            release.commit.ceremony, read_reference(address), digest, renamed=options.renamed
+        )
+        digests = {subject.digest.sha256 for subject in image.subjects}
+        check_not_revoked(request, digests, context.trust, context.status, at)
+        if options.bundle is not None and not options.renamed:
+            check_bundle_name(options.bundle, request)
+        verified = VerificationResult(
+            files=(ArtifactFile(path=address, sha256=artifact.digest.sha256),),
+            bundle=source,
+            release=replace(release, artifacts=(artifact,)),
+            trust_context=context,
+            revocations_known_until=context.revocations_until(at),
+        )
+        require(options.allow_demo or not verified.is_demo, "release.demo")
+    return verified
+
+
+def _match(
+    ceremony: Ceremony, requested: ImageReference, digest: str, *, renamed: bool
+) -> tuple[RequestedImage, Subject]:
+    """Return the approved image and the subject that have ``digest``.
+
+    Unless ``renamed`` is set, the repository name and tag must also match. Checking the name and the tag
+    prevents an attacker from serving one approved image under the name of another, or an old image under a
+    newer version's tag.
+    """
+    request, published = ceremony.request, published_images(ceremony.request, ceremony.policy)
+    release = f"{request.product} {request.version}"
+    images = [(image, found) for image in published if (found := find_reference(image))]
+    same_name = [image for image in images if _last_part(image[1]) == _last_part(requested)]
+    best = max((_similarity(requested, approved) for _, approved in same_name), default=None)
+    best_matches = [candidate for candidate in same_name if _similarity(requested, candidate[1]) == best]
+    is_unambiguous = len({image.digest for image, _ in best_matches}) == 1
+    for image, approved in (*best_matches, *images):
+        for artifact in (subject for subject in image.subjects if digest_text(subject) == digest):
+            is_best_match = is_unambiguous and (image, approved) in best_matches
+            has_right_tag = requested.tag == approved.tag or tag_fits(requested.tag, request.version)
+            is_consistent = is_best_match and has_right_tag
+            require(renamed or is_consistent, "artifact.renamed", release=release, name=image.address)
+            return image, artifact
+    raise QuorumsealError("artifact.other", release=release)
+
+
+def _last_part(reference: ImageReference) -> str:
+    return reference.repository.rpartition("/")[2]
+
+
+def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bool, int, bool]:
+    """Return a sort key that ranks how closely a reference matches an approved reference.
+
+    As in the specification's rules for matching artifacts (A), the longest matching path suffix wins, because
+    a mirror adds its own prefix.
+    """
+    is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
+    is_same_repository = requested.repository_address == approved.repository_address
+    return is_same_repository, len(approved.repository) * is_suffix, requested.tag == approved.tag

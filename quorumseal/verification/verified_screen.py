@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Presents a successful verification, as a terminal screen or as JSON."""
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import plain
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.status_file import check_fresh
+from quorumseal.proofs.strict_json.values import format_timestamp
+from quorumseal.record.key_kinds import KEY_KIND_LIMITS, KeyKind, group_by_key_kind
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.error_screen import fact_text
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import day_text, distance_text, time_text
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
+from quorumseal.verification.trust_context import TrustContext
+from quorumseal.verification.verify import VerificationResult, describe_paths
+
+
+def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[str]) -> None:
+    """Show which release the files belong to, who approved it, and any waived checks or renamed files."""
+    release, organisation = verified.release, verified.trust_context.trust.organisation
+    what = f"{describe_paths(paths)} is" if len(paths) == 1 else f"{len(verified.files):,} files are from"
+    what, day = f"{what} {verified.product} {verified.version}", day_text(release.commit.entry.at)
+    if until := verified.provisional_until:
+        screen.say(
+            Severity.WARNING,
+            f"{what}, which has only an emergency (break-glass) approval from {organisation}. "
+            f"The approval was given on {day} and expires on {time_text(until)}.",
+        )
+    elif signed_files := verified.platform_signed:
+        source = f"according to {organisation}'s release key"
+        screen.say(Severity.WARNING, f"{what} with platform signatures added, {source}.")
+        screen.add(f"Only that key vouches for {fact_text('files', signed_files)}.")
+        screen.say(Severity.PROVED, f"{organisation} approved the unsigned files on {day}.")
+    else:
+        screen.say(Severity.PROVED, f"Verified: {what}, approved by {organisation} on {day}.")
+
+    def person(name: str) -> str:
+        return f"{name} (by passkey)" if name in release.tally.by_passkey else name
+
+    labels = {"everyone": "any person"}  # Readers take "everyone" to mean that all people approved.
+    screen.facts(
+        (labels.get(seat.role, seat.role), ", ".join(map(person, seat.signers)))
+        for seat in release.tally.seats
+    )
+    if verified.post_quantum:
+        screen.say(Severity.PROVED, "This proof is post-quantum.")
+    if stamped := verified.timestamped_at:
+        when = f"no later than {time_text(stamped)}"
+        screen.say(Severity.PROVED, f"The release was approved {when}, according to the timestamp authority.")
+    if waivers := verified.request.waivers:
+        screen.say(Severity.WARNING, f"These checks were waived: {', '.join(sorted(waivers))}")
+    for file, artifact in zip(verified.files, release.artifacts, strict=True):
+        if artifact.uri and "@" not in file.path:
+            reference = shell_quote(f"{file.path}@sha256:{file.sha256.hex()}")
+            screen.command("A tag can be moved to another image, so pull this image by digest:", reference)
+        elif not artifact.uri and not f"/{file.path}".endswith(f"/{artifact.name}"):
+            screen.say(
+                Severity.FACT,
+                f"{shell_quote(file.path)} was approved as {quote_untrusted_name(artifact.name)}",
+            )
+
+
+def draw_details(screen: Screen, verified: VerificationResult) -> None:
+    """Show the digests and keys that the verification relied on, for ``--explain``."""
+    release, request = verified.release, verified.request
+    ceremony = release.commit.ceremony
+    screen.say(Severity.FACT, "Files")
+    screen.facts((shell_quote(file.path), f"sha256:{file.sha256.hex()}") for file in verified.files)
+    screen.say(Severity.FACT, "Keys of the requester and the approvers")
+    approvals = _keys_of_approvals(verified)
+    keys = [
+        (name, key.id + (" (later revoked)" if is_revoked else "")) for name, key, is_revoked in approvals
+    ]
+    screen.facts([(f"{request.signer} (requester)", ceremony.request_key.id), *keys])
+    screen.say(Severity.FACT, "The approvals were signed with")
+    screen.facts(group_by_key_kind((name, KeyKind.of(key)) for name, key, _ in approvals))
+    screen.say(Severity.UNKNOWN, KEY_KIND_LIMITS)
+    screen.say(Severity.FACT, f"From {shell_quote(verified.bundle)}")
+    screen.facts(
+        [
+            ("pinned root", verified.trust_context.trust.root),
+            ("policy", ceremony.policy.digest),
+            ("newest policy", release.newest_policy.digest),
+            ("request", request.digest),
+            ("commit", release.commit.entry.digest),
+            ("witnessed", f"{time_text(release.witnessed_at)}, in {ceremony.policy.log.origin}"),
+            ("post-quantum", "yes" if verified.post_quantum else "no, the proof depends on classical keys"),
+        ]
+    )
+
+
+def revocations_line(context: TrustContext, *, at: datetime) -> tuple[Severity, str]:
+    """Return the severity and text of the line that says up to what time revocations are known.
+
+    The time shown comes from the log entry that witnesses cosigned, not from the later time at which the
+    coordinator signed the status file. A status file that is not fresh is reported as inconclusive,
+    because anyone can replay an old status file.
+    """
+    status, organisation = context.status, context.trust.organisation
+    until = context.revocations_until(at)
+    next_step = f"To check, download {organisation}'s latest status.json and specify it with --status."
+    if status is None or until is None:
+        return Severity.UNKNOWN, f"It is unknown whether this release has been revoked. {next_step}"
+    when = f"{time_text(until)} ({distance_text(until, at=at)})"
+    try:
+        check_fresh(status, context.trust, at=at)
+    except QuorumsealError:
+        return Severity.UNKNOWN, f"It is unknown whether this release was revoked after {when}. {next_step}"
+    return Severity.FACT, f"Not revoked as of {when}, according to {organisation}'s status file."
+
+
+def verified_json(verified: VerificationResult) -> dict[str, object]:
+    """Return the fields that ``verify --json`` prints for a verified release, except files and warnings."""
+    release = verified.release
+    until = verified.provisional_until
+    known_until = verified.revocations_known_until
+    return {
+        "verified": True,
+        "product": verified.product,
+        "version": verified.version,
+        "provisional": until is not None,
+        "provisional_until": until and format_timestamp(until),
+        "post_quantum": verified.post_quantum,
+        "approved_at": format_timestamp(release.commit.entry.at),
+        "revocations_known_until": known_until and format_timestamp(known_until),
+        "approvals": {role_tally.role: role_tally.signers for role_tally in release.tally.seats},
+        "approval_keys": [
+            {"signer": name, "key": key.id, "key_kind": plain(KeyKind.of(key)), "is_revoked": is_revoked}
+            for name, key, is_revoked in _keys_of_approvals(verified)
+        ],
+        "bundle": verified.bundle,
+        "policy": release.commit.ceremony.policy.digest,
+        **({"timestamped_at": format_timestamp(verified.timestamped_at)} if verified.timestamped_at else {}),
+        **(
+            {"platform_signed": verified.platform_signed, "release_key": verified.copied_by}
+            if verified.copied_by
+            else {}
+        ),
+    }
+
+
+def files_json(verified: VerificationResult) -> list[dict[str, str]]:
+    """Return the local path, the approved name, and the hash of each verified file, for ``--json``."""
+    pairs = zip(verified.files, verified.release.artifacts, strict=True)
+    return [
+        {"path": file.path, "artifact": subject.name, "sha256": file.sha256.hex()} for file, subject in pairs
+    ]
+
+
+def _keys_of_approvals(verified: VerificationResult) -> list[tuple[str, Key, bool]]:
+    """Return the signer and the key of every approval in the bundle, and whether the key was revoked."""
+    revoked = {key.id for key in verified.release.newest_policy.revoked_keys}
+    return [
+        (signed.decision.signer, signed.key, signed.key.id in revoked)
+        for signed in verified.release.commit.ceremony.decisions
+        if isinstance(signed.decision, Approval)
+    ]

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares each artifact of a release with its counterpart in the previous release.
+
+If there is no counterpart, all contents of the artifact are treated as new (ADR 17). ``without_baseline``
+then reassesses the findings if this is a first release, or if the counterpart is merely unavailable (ADR 42).
+"""
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import PurePosixPath
+from typing import Final
+
+from quorumseal.record.finding_types import Finding
+from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
+from signer_agent.inspection.contents.inventory_storage import InventoryCache
+from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
+from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
+from signer_agent.inspection.findings import NOT_ASSESSED, fact, label_finding, warning
+from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
+from signer_agent.inspection.installers.npm import PUBLICATION
+
+_INDEXES: Final = ("npm:", "pypi:")
+
+
+def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
+    """Yield the findings for all files and container images of a release.
+
+    Args:
+        inputs: The release and its baseline.
+        scripted: The dependencies that have an install script, according to the evidence.
+        until: The deadline, as a value of ``time.monotonic``.
+    """
+    cache, baseline = InventoryCache(inputs.memory), inputs.baseline
+    pairs = match_artifacts(inputs)
+    yield NOT_ASSESSED
+    if inputs.is_first:
+        yield fact("baseline", f"This is the first release of {inputs.product} in the log")
+    elif baseline is None:
+        says = "There is no valid earlier release to compare with, so all contents are treated as new"
+        yield fact("baseline", says)
+    else:
+        yield fact("baseline", f"The previous release is {baseline.version}")
+    for artifact in _files_in(inputs.artifacts):
+        found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, scripted, until)
+        for finding in found:
+            yield label_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
+    if any(file.uri for file in inputs.artifacts):
+        from signer_agent.inspection.contents.registry_images import compare_images
+
+        yield from compare_images(inputs, cache, until)
+
+
+def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
+    return [file for file in artifacts if file.uri is None]
+
+
+def _compare_file(
+    inputs: InspectionInput,
+    artifact: LocalFile,
+    earlier: LocalFile | None,
+    cache: InventoryCache,
+    scripted: Collection[str],
+    until: float,
+) -> Iterator[Finding]:
+    new = _find_inventory(artifact, cache, until)
+    if new is None:
+        return  # The agent's review already warns about release files that are not available locally.
+    old = _find_inventory(earlier, cache, until) if earlier else None
+    if inputs.baseline and earlier is None:
+        yield warning("new-artifact", f"New release file that was not in version {inputs.baseline.version}")
+    found = compare_inventories(old, new, until=until, packages_with_scripts=scripted)
+    if inputs.baseline and earlier and old is None:
+        says = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
+        # For a file that is not an archive and has no warnings, a comparison would add little but its size.
+        is_plain = new.format is ArchiveFormat.FILE and not any(finding.is_warning for finding in found)
+        yield (fact if is_plain else warning)("baseline-missing", says)
+    yield from reassess(found, inputs, artifact, is_compared=old is not None)
+
+
+def reassess(
+    findings: Sequence[Finding], inputs: InspectionInput, artifact: LocalFile, *, is_compared: bool
+) -> Iterator[Finding]:
+    """Yield an artifact's findings, adjusted for what the request and the log say about the release."""
+    name = PurePosixPath(artifact.name).name
+    contents = [finding for finding in findings if finding.code != PUBLICATION]
+    if inputs.is_first:
+        packages = (re.split("[:/]", place)[-1] for place in inputs.locations if place.startswith(_INDEXES))
+        yield from reassess_first_release(contents, [inputs.product, *packages])
+    elif not is_compared and artifact.name in match_artifacts(inputs):
+        yield from reassess_uncompared(contents)
+    else:
+        yield from contents
+    # Other archives, such as source distributions, can contain a package.json that is never published.
+    for finding in findings if name.endswith(".tgz") else ():
+        if finding.code == PUBLICATION:
+            yield from _check_publication(finding.quotes, inputs, is_compared=is_compared)
+
+
+def _check_publication(
+    publication: Sequence[str], inputs: InspectionInput, *, is_compared: bool
+) -> Iterator[Finding]:
+    """Warn if npm would publish a tarball as another package, version, or tag, or with other settings.
+
+    npm takes all of these from the tarball, so an approval of ``widget@1.0`` could otherwise publish
+    anything. If the policy names no npm package, a comparison reports a change of name. Without either, the
+    package must be named after the product.
+    """
+    name, version, *settings = publication
+    is_named_like_product = is_compared or name.rpartition("/")[2] == inputs.product
+    locations = [location for location in inputs.locations if location.startswith("npm:")]
+    if not (f"npm:{name}" in locations if locations else is_named_like_product):
+        settings.insert(0, f"name: {name}")
+    if version.removeprefix("v") != inputs.version.removeprefix("v"):
+        settings.insert(0, f"version: {version}")
+    if settings:
+        yield warning("npm-publish", "npm publish would use these values instead of the request's", settings)
+
+
+def _find_inventory(artifact: LocalFile, cache: InventoryCache, until: float) -> Inventory | None:
+    found = cache.find(artifact.key)
+    if found is None and artifact.path is not None:
+        found = read_inventory(artifact.path, PurePosixPath(artifact.name).name, until=until)
+        cache.keep(artifact.key, found)
+    return found
+
+
+def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
+    """Map the name of each release file to its counterpart in the previous release, if it has one.
+
+    Two files match if their names differ only in the version. If exactly one file remains unmatched in each
+    release, and both have the same extension, those two files match as well.
+    """
+    if inputs.baseline is None:
+        return {}
+    named = _by_unversioned_name(inputs.baseline.artifacts, inputs.baseline.version)
+    new = _by_unversioned_name(inputs.artifacts, inputs.version)
+    found = {file.name: named[name] for name, file in new.items() if name in named}
+    left = [file for file in _files_in(inputs.artifacts) if file.name not in found]
+    rest = [file for name, file in named.items() if name not in new]
+    is_only_pair = len(left) == len(rest) == 1
+    if is_only_pair and PurePosixPath(left[0].name).suffix == PurePosixPath(rest[0].name).suffix:
+        found[left[0].name] = rest[0]
+    return found
+
+
+def _by_unversioned_name(artifacts: Sequence[LocalFile], version: str) -> dict[str, LocalFile]:
+    pattern = re.compile(rf"(?<![0-9A-Za-z.])v?{re.escape(version.removeprefix('v'))}(?![0-9A-Za-z])")
+    return {pattern.sub("*", file.name): file for file in _files_in(artifacts)}

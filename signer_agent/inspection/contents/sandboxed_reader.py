@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads and compares artifacts in sandboxed processes.
+
+An artifact may be crafted to exploit a parser or to exhaust time and memory. If a sandboxed process fails,
+these functions return an incomplete result or a critical finding instead of raising an exception.
+"""
+
+import hashlib
+import os
+from collections.abc import Callable, Collection, Iterable
+from functools import partial
+from io import BytesIO
+from math import ceil
+from typing import Final
+
+from quorumseal.record.finding_types import Finding
+from quorumseal.system.files import open_regular_file
+from signer_agent.inspection.contents.changes import find_changes
+from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
+from signer_agent.inspection.contents.source_files import SourceFiles
+from signer_agent.inspection.findings import critical, read_answer, write_answer
+from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
+from signer_agent.inspection.formats.file_collector import FileSelection
+from signer_agent.inspection.sandbox import run_sandboxed
+
+MAX_MEMORY_BYTES: Final = 256 << 20
+MAX_READING_SECONDS: Final = 5.0
+"""The base allowance of CPU time for one artifact. The process gets 2 more seconds to write its result."""
+_MIN_BYTES_PER_SECOND: Final = 10 << 20
+"""Large artifacts get extra time in proportion to their size.
+
+A decompression bomb is a small file, so it gets almost no extra time.
+"""
+_MAX_COMPARING_SECONDS: Final = 4
+_LENGTH_BYTES: Final = 4
+UNFINISHED: Final = critical(
+    "not-compared", "The changes are unknown: the comparison ran out of time or memory"
+)
+
+
+def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool = False) -> Inventory:
+    """Return the inventory of an artifact. If reading failed, its ``incomplete`` field gives the reason.
+
+    Args:
+        path: The location of the artifact on disk.
+        name: The artifact's file name in the release, which affects how installers interpret it.
+        until: The deadline, as a value of ``time.monotonic``.
+        with_git_digests: Whether to compute Git blob IDs for a comparison with a source repository.
+    """
+    answer = _read_sandboxed(path, partial(_list_files, name, with_git_digests), until)
+    try:
+        return read_inventory_bytes(answer)
+    except ValueError:
+        return Inventory(
+            format=ArchiveFormat.FILE, incomplete="reading the file took too much time or memory"
+        )
+
+
+def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until: float) -> dict[str, bytes]:
+    """Read an artifact again, and return the contents of ``files`` keyed by SHA-256 digest.
+
+    The digests are recomputed outside the sandbox, so a compromised reader cannot substitute other contents.
+    Files that could not be read are omitted.
+    """
+    selection = FileSelection(files)
+    read = partial(_extract_files, name, selection)
+    answer = BytesIO(_read_sandboxed(path, read, until) if selection.sizes else b"")
+    while length := answer.read(_LENGTH_BYTES):
+        content = answer.read(int.from_bytes(length))
+        selection.offer(hashlib.sha256(content).hexdigest(), content)
+    return selection.found
+
+
+def _list_files(name: str, with_git_digests: bool, descriptor: int, seconds: float) -> bytes:
+    return write_inventory(read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests))
+
+
+def _extract_files(name: str, selection: FileSelection, descriptor: int, seconds: float) -> bytes:
+    read_artifact(descriptor, name, seconds, with_git_digests=False, sought=selection)
+    return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
+
+
+def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:
+    load_decoders()
+    with open_regular_file(path) as artifact:
+        descriptor = artifact.fileno()
+        seconds = MAX_READING_SECONDS + os.fstat(descriptor).st_size / _MIN_BYTES_PER_SECOND
+        return run_sandboxed(
+            partial(read, descriptor, seconds),
+            memory_bytes=MAX_MEMORY_BYTES,
+            cpu_seconds=ceil(seconds) + 2,
+            until=until,
+            reads=descriptor,
+        )
+
+
+def compare_inventories(
+    old: Inventory | None,
+    new: Inventory,
+    *,
+    until: float,
+    source: SourceFiles | None = None,
+    packages_with_scripts: Collection[str] = (),
+) -> list[Finding]:
+    """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
+    compare = partial(_compare, old, new, source, frozenset(packages_with_scripts))
+    answer = run_sandboxed(
+        compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
+    )
+    try:
+        return read_answer(answer)[0] or [UNFINISHED]
+    except ValueError:
+        return [UNFINISHED]
+
+
+def _compare(
+    old: Inventory | None, new: Inventory, source: SourceFiles | None, scripted: Collection[str]
+) -> bytes:
+    return write_answer(find_changes(old, new, source=source, packages_with_scripts=scripted))

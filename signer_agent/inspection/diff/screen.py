@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Renders a diff for the terminal.
+
+Every line from a file is printed after a vertical bar, and that character is escaped within the line itself.
+A malicious file therefore cannot imitate Quorumseal's own output.
+"""
+
+import json
+from io import StringIO
+from typing import Final
+
+from quorumseal.frozen import plain
+from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
+from signer_agent.inspection.diff.model import CAVEAT, ChangedFile, DiffLine, ReleaseDiff, line_text
+from signer_agent.inspection.diff_display import DiffFormat
+from signer_agent.inspection.findings_screen import draw_unsigned_findings
+
+_GUTTER, _CONTINUATION = " │ ", " ┆ "
+_COLORS: Final = {"+": "94", "-": "2"}
+"""Added lines are blue instead of the usual green, because green is reserved for verified facts."""
+
+
+def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
+    """Return the terminal output for a diff: a summary, the warnings, and then each file."""
+    text = StringIO()
+    screen = Screen(text, style)
+    screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
+    screen.add(CAVEAT)
+    draw_unsigned_findings(screen, change.warnings)
+    for file in change.files:
+        screen.line()
+        _draw_name(screen, file, style)
+        for severity, says in file.remarks:
+            screen.say(severity, visible(says), indent=GAP)
+        for hunk in file.hunks:
+            if hunk[0].number > 1:
+                text.write(style.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
+            for line in hunk:
+                text.write(_draw_line(line, style))
+                for finding in line.warnings:
+                    screen.say(finding.mark, visible(finding.says), indent=GAP)
+    return text.getvalue() + "\n"
+
+
+def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
+    name = ": ".join(map(quote_untrusted_name, file.name.split(": ", 1)))
+    room = style.width - len(GAP) - columns(name) - len(file.summary)
+    screen.say(file.mark, name + " " * max(room, len(GAP)) + file.summary)
+
+
+def _draw_line(line: DiffLine, style: OutputStyle) -> str:
+    """Render one line. A long line wraps and keeps its spaces, so padding cannot push code out of view."""
+    parts = break_word(line_text(line), style.width - len(line.sign + _GUTTER))
+    rows = (line.sign + (_CONTINUATION if number else _GUTTER) + part for number, part in enumerate(parts))
+    return "".join(style.tint(row, _COLORS.get(line.sign)) + "\n" for row in rows)
+
+
+def render_diff(change: ReleaseDiff, form: DiffFormat, style: OutputStyle) -> str:
+    """Render a diff as terminal output, an HTML page, or JSON."""
+    if form is DiffFormat.PAGE:
+        from signer_agent.inspection.diff.html import draw_page
+
+        return draw_page(change)
+    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_terminal_diff(change, style)

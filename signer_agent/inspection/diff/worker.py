@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The entry point of the child process that renders a diff during a review.
+
+The process reads ``DiffParams`` as JSON from standard input, and writes the rendered diff to standard output.
+"""
+
+import json
+import sys
+import time
+from functools import partial
+from pathlib import PurePosixPath
+
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.terminal.layout import OutputStyle
+from signer_agent.inspection.contents.inventory_storage import InventoryCache
+from signer_agent.inspection.contents.release_comparison import match_artifacts, reassess
+from signer_agent.inspection.contents.source_files import SourceFiles, read_source_files
+from signer_agent.inspection.diff.model import ReleaseDiff
+from signer_agent.inspection.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.diff.screen import render_diff
+from signer_agent.inspection.diff_display import MAX_DIFF_SECONDS, DiffParams
+from signer_agent.inspection.findings import warning
+from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
+
+
+def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: float) -> ReleaseDiff:
+    """Return the diff between a release and its baseline, with a warning for each unavailable artifact."""
+    builder, cache = DiffBuilder(source, until=until), InventoryCache(inputs.memory)
+    pairs = match_artifacts(inputs)
+
+    def open_package(file: LocalFile) -> Package | None:
+        name = PurePosixPath(file.name).name
+        if file.path:
+            return Package.open(file.path, name, source, until)
+        cached = cache.find(file.key)
+        return Package(name=name, inventory=cached, path=None) if cached else None
+
+    for artifact in inputs.artifacts:
+        earlier = pairs.get(artifact.name)
+        if earlier and earlier.path is None:
+            says = (
+                "The previous release was not found. "
+                "To see the changes, put it in the new release's directory"
+            )
+            builder.findings.append(warning("baseline-missing", says, [earlier.name]))
+        if artifact.path and (new := open_package(artifact)):
+            place = artifact.name if len(inputs.artifacts) > 1 else None
+            old = open_package(earlier) if earlier else None
+            adjust = partial(reassess, inputs=inputs, artifact=artifact, is_compared=old is not None)
+            builder.add(old, new, place=place, reassess=adjust)
+        else:
+            reason = "the image is in a registry" if artifact.uri else "no local file matches the request"
+            builder.findings.append(
+                warning("not-shown", f"Not included in the diff: {reason}", [artifact.name])
+            )
+    is_compared = any(file.path for file in pairs.values())
+    since = f"{inputs.baseline.version} to " if inputs.baseline and is_compared else ""
+    return builder.finish(f"{inputs.product} {since}{inputs.version}")
+
+
+def main() -> None:
+    """Render one diff and exit."""
+    params = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
+    source = read_source_files(params.source) if params.source else None
+    change = read_release(params.sample, source, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
+    sys.stdout.buffer.write(
+        render_diff(change, params.form, OutputStyle(width=params.width, color=params.color)).encode()
+    )
+
+
+if __name__ == "__main__":
+    main()

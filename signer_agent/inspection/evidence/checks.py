@@ -1,0 +1,283 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides from the evidence whether the ``tests`` and ``vulnerabilities`` checks pass.
+
+A signer's agent computes the outcome of each check, so a signer cannot merely declare that the checks passed.
+A check passes only if every artifact is covered by a passing report that is not empty. A vulnerability scan
+must also be recent. If there are several reports, the worst outcome applies. A file that is withheld or
+unreadable prevents both checks from passing, because it could be the report that fails.
+
+This module also turns the parsed evidence into findings. Anyone can write a report, so a passing report is
+shown as the requester's claim and never as verified.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from enum import StrEnum
+from typing import Final
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.evidence.report_model import (
+    OTHER_DIGEST,
+    EvidenceFile,
+    EvidenceKind,
+    EvidenceReport,
+    Vulnerability,
+    list_reports,
+    list_unread,
+)
+from signer_agent.inspection.findings import claim, warning
+from signer_agent.inspection.inspector_runner import Baseline, InspectionInput
+
+MAX_SCAN_AGE: Final = timedelta(days=7)
+_MAX_CLOCK_DIFFERENCE: Final = timedelta(days=1)
+_MAX_DETAILS: Final = 20
+_MAX_TEXTS: Final = 3
+
+Artifacts = Mapping[str, frozenset[str]]
+"""Maps each artifact's name to the digests by which a report may identify it: SHA-256, or SHA-512 for npm."""
+
+
+class CheckOutcome(StrEnum):
+    """The possible outcomes of a check, from worst to best."""
+
+    FAIL = "fail"
+    UNKNOWN = "unknown"
+    PASS = "pass"  # noqa: S105 - This is not a password.
+
+
+class CheckResult(Frozen):
+    """The outcome of one check."""
+
+    outcome: CheckOutcome
+    text: str
+    """A one-line summary. Like ``details``, it quotes the evidence and must be shown as untrusted text."""
+    details: tuple[str, ...] = ()
+    """Additional lines, such as the names of failed tests or the VEX statements about a vulnerability."""
+
+
+def evaluate_check(
+    name: str, evidence: Sequence[EvidenceFile], artifacts: Artifacts, *, requester: str, at: datetime
+) -> CheckResult:
+    """Return the result of the check ``name``, which is ``tests`` or ``vulnerabilities``."""
+    if name == "tests":
+        results = _evaluate_tests(evidence, artifacts, at)
+    else:
+        results = _evaluate_scans(evidence, artifacts, requester, at)
+    return _choose_worst([*results, *map(_unknown_result, list_unread(evidence))])
+
+
+def count_tests(evidence: Sequence[EvidenceFile]) -> int:
+    """Return the total number of tests that ran, according to all test reports."""
+    return sum(report.count for report in list_reports(evidence) if report.topic is EvidenceKind.TESTS)
+
+
+def _evaluate_tests(
+    evidence: Sequence[EvidenceFile], artifacts: Artifacts, at: datetime
+) -> list[CheckResult]:
+    reports = [report for report in list_reports(evidence) if report.topic is EvidenceKind.TESTS]
+    if not reports:
+        return [_unknown_result("no test report is attached")]
+    results = []
+    for report in reports:
+        result = _evaluate_report(report, artifacts)
+        # An old test report can still be valid if the code has not changed, so it only gets a date.
+        if report.made_at and at - report.made_at > MAX_SCAN_AGE:
+            result = replace(result, text=f"{result.text}, on {report.made_at:%Y-%m-%d}")
+        results.append(result)
+    return results + _list_uncovered(reports, artifacts)
+
+
+def _evaluate_scans(
+    evidence: Sequence[EvidenceFile], artifacts: Artifacts, requester: str, at: datetime
+) -> list[CheckResult]:
+    reports = list_reports(evidence)
+    scans = [report for report in reports if report.topic is EvidenceKind.VULNERABILITIES]
+    # Static analysis cannot make this check pass, because it does not examine dependencies. A severe result
+    # from static analysis does make the check fail.
+    findings = [report for report in reports if report.severe and report not in scans]
+    vex_claims = [vex_claim for report in reports for vex_claim in report.vex_claims]
+    digests = frozenset[str]().union(*artifacts.values())
+    sboms = [report for report in reports if report.topic is EvidenceKind.CONTENTS and report.count]
+    results = []
+    for report in scans + findings:
+        result = _evaluate_report(report, artifacts)
+        if result.outcome is CheckOutcome.PASS:
+            # The SBOM of a multi-platform image names one platform. Grype names both it and the whole image.
+            has_packages = any(not sbom.about or sbom.about & (digests | report.about) for sbom in sboms)
+            outcome, caveat = _assess_scan_quality(report, at, has_packages=has_packages or report.count > 0)
+            result = replace(result, outcome=outcome, text=result.text + caveat)
+        results.append(replace(result, details=tuple(_describe_severe(report, vex_claims, requester))))
+    if not scans:
+        results.append(_unknown_result("no vulnerability scan is attached"))
+    return results + _list_uncovered(scans, artifacts)
+
+
+def _evaluate_report(report: EvidenceReport, artifacts: Artifacts) -> CheckResult:
+    outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
+    text = report.text
+    is_ours = not report.about or any(report.about & digests for digests in artifacts.values())
+    if not is_ours and OTHER_DIGEST in report.about:
+        outcome = CheckOutcome.FAIL if outcome is CheckOutcome.FAIL else CheckOutcome.UNKNOWN
+        text = f"the report does not identify its subject by SHA-256 or SHA-512: {text}"
+    elif not is_ours:
+        outcome, text = CheckOutcome.FAIL, f"the report is about a file that is not in this release: {text}"
+    return CheckResult(outcome=outcome, text=text, details=report.details)
+
+
+def _assess_scan_quality(
+    report: EvidenceReport, at: datetime, *, has_packages: bool
+) -> tuple[CheckOutcome, str]:
+    """Downgrade a passing scan that is undated, stale, or empty. Return the outcome and text to append."""
+    if report.made_at is None or report.made_at > at + _MAX_CLOCK_DIFFERENCE:
+        return CheckOutcome.UNKNOWN, ", but the scan has no valid database date (Grype's JSON format has one)"
+    if at - report.made_at > MAX_SCAN_AGE:
+        return CheckOutcome.FAIL, f", but the database is from {report.made_at:%Y-%m-%d}. Ask for a new scan"
+    if not has_packages:
+        return CheckOutcome.UNKNOWN, ", but nothing shows that any package was scanned. Ask for an SBOM"
+    return CheckOutcome.PASS, ""
+
+
+def _describe_severe(
+    report: EvidenceReport, vex_claims: Sequence[Vulnerability], requester: str
+) -> Iterator[str]:
+    """Describe each severe vulnerability, followed by any VEX statement that declares it harmless.
+
+    A VEX statement never changes the outcome, because the requester could write such a statement for every
+    failing scan. Signers who agree with the statement can approve a request that waives the check.
+    """
+    for vulnerability in report.severe:
+        yield vulnerability.text
+        for vex_claim in vex_claims:
+            if vulnerability.names & vex_claim.names:
+                yield f"according to {requester}'s evidence, {vex_claim.text}"
+
+
+def _list_uncovered(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[CheckResult]:
+    """Return an unknown result for each artifact that no report covers.
+
+    A report that names no artifact is assumed to cover all of them, as the requester implicitly claims.
+    """
+    about = frozenset[str]().union(*(report.about for report in reports))
+    if not all(report.about for report in reports):
+        return []
+    uncovered = [artifact for artifact, digests in artifacts.items() if not about & digests]
+    return [_unknown_result(f"no report covers {artifact}") for artifact in uncovered]
+
+
+def _unknown_result(text: str) -> CheckResult:
+    return CheckResult(outcome=CheckOutcome.UNKNOWN, text=text)
+
+
+def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:
+    order = list(CheckOutcome)
+    worst, *others = sorted(results, key=lambda result: order.index(result.outcome))
+    same = [check_result for check_result in others if check_result.outcome is worst.outcome]
+    text = "; ".join(check_result.text for check_result in (worst, *same[: _MAX_TEXTS - 1]))
+    if len(same) >= _MAX_TEXTS:
+        text += f"; and {len(same) - _MAX_TEXTS + 1} more"
+    details = [detail for check_result in (worst, *same) for detail in check_result.details]
+    return replace(worst, text=text, details=tuple(details[:_MAX_DETAILS]))
+
+
+_MIN_TEST_RATIO: Final = 0.75
+"""A warning is raised if fewer than this fraction of the previous release's number of tests ran."""
+_MAX_ZONE_DIFFERENCE: Final = timedelta(days=1)
+"""The tolerance for timestamps, because many test reports do not specify a time zone."""
+_CHECK_TEXTS: Final = {
+    EvidenceKind.TESTS: ("test report", "The tests passed", "The tests did not pass"),
+    EvidenceKind.VULNERABILITIES: (
+        "vulnerability scan",
+        "The scan found no severe vulnerabilities",
+        "The vulnerability scan did not pass",
+    ),
+}
+"""For each check, the name of its evidence, the text for a pass, and the text for a failure."""
+
+
+def find_claims(
+    inputs: InspectionInput,
+    evidence: Sequence[EvidenceFile],
+    earlier: Sequence[EvidenceFile],
+    artifacts: Artifacts,
+) -> Iterator[Finding]:
+    """Yield the findings about ``evidence``. ``earlier`` is the evidence of the previous release."""
+    if unread := list_unread(evidence):
+        yield warning("evidence-unreadable", "Unreadable evidence, which could contain a failure", unread)
+    yield from _evaluate_checks(inputs, evidence, earlier, artifacts)
+    yield from _describe_others(inputs, evidence)
+    if inputs.baseline is not None:
+        yield from _compare_tests(inputs, inputs.baseline, evidence, earlier)
+
+
+def _evaluate_checks(
+    inputs: InspectionInput,
+    evidence: Sequence[EvidenceFile],
+    earlier: Sequence[EvidenceFile],
+    artifacts: Artifacts,
+) -> Iterator[Finding]:
+    """Report each check. Missing evidence is a warning if the rule requires it or the baseline had it."""
+    present, before = ({report.topic for report in list_reports(files)} for files in (evidence, earlier))
+    for check, (report, passed, failed) in _CHECK_TEXTS.items():
+        result = evaluate_check(check, evidence, artifacts, requester=inputs.requester, at=inputs.at)
+        quotes = (result.text, *result.details)
+        if result.outcome is CheckOutcome.PASS:
+            yield claim(check.value, f"{passed}, according to {inputs.requester}", quotes)
+        elif result.outcome is CheckOutcome.FAIL:
+            yield warning(f"{check}-failed", f"{failed}, according to {inputs.requester}", quotes)
+        elif check in present:
+            yield warning(f"{check}-unknown", f"The {report} is inconclusive", quotes)
+        elif check in inputs.checks or check in before:
+            yield warning(f"{check}-missing", f"No {report} is attached")
+    if EvidenceKind.PROVENANCE in before - present:
+        yield warning("provenance-missing", "No build provenance is attached, unlike in the previous release")
+
+
+def _describe_others(inputs: InspectionInput, evidence: Sequence[EvidenceFile]) -> Iterator[Finding]:
+    """Yield findings for the reports that do not decide a check, such as SBOMs and unsupported files."""
+    for file in evidence:
+        for report in list_reports([file]):
+            quotes = [f"{file.name}: {report.text}"]
+            if report.topic is EvidenceKind.OTHER:
+                says = "Evidence in an unsupported format, which was not evaluated"
+                yield Finding(code="evidence", mark=Severity.UNKNOWN, says=says, quotes=(file.name,))
+            elif report.topic is EvidenceKind.SUMMARY and not report.passed:
+                says = f"Another check did not pass, according to {inputs.requester}"
+                yield warning("report-failed", says, quotes)
+            elif report.topic not in _CHECK_TEXTS and not (
+                report.topic is EvidenceKind.PROVENANCE and report.is_signed
+            ):
+                yield claim("reports", f"Other evidence from {inputs.requester}", quotes)
+
+
+def _compare_tests(
+    inputs: InspectionInput,
+    baseline: Baseline,
+    evidence: Sequence[EvidenceFile],
+    earlier: Sequence[EvidenceFile],
+) -> Iterator[Finding]:
+    """Warn about test reports that are reused or outdated, and about a large drop in the number of tests."""
+    known = {file.sha256 for file in baseline.evidence}
+    reused = {file.name for file in inputs.evidence if file.sha256 in known}
+    old = [
+        file.name
+        for file in evidence
+        for report in list_reports([file])
+        if report.topic is EvidenceKind.TESTS
+        and (
+            file.name in reused
+            or (report.made_at and report.made_at < baseline.asked_at - _MAX_ZONE_DIFFERENCE)
+        )
+    ]
+    if old:
+        yield warning(
+            "tests-old", f"Outdated test reports, from before {baseline.version} was requested", old
+        )
+    if unread := list_unread(earlier):
+        says = f"Cannot read the evidence of {baseline.version} for comparison"
+        yield warning("baseline-evidence", says, unread)
+    now, before = count_tests(evidence), count_tests(earlier)
+    if 0 < now < before * _MIN_TEST_RATIO:
+        says = f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
+        yield warning("tests-fewer", says)

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Evaluates all the evidence of a request, and returns the findings and the checks that passed."""
+
+import codecs
+import hashlib
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from quorumseal.addon_registry import ADD_ONS
+from quorumseal.frozen import Frozen
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.findings import read_answer, warning
+from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
+from signer_agent.inspection.sandbox import run_sandboxed
+
+PROVENANCE: Final = "provenance"
+CHECKS: Final = frozenset(ADD_ONS["inspect"].checks)
+"""The checks that are decided by evidence. Signers confirm all other checks themselves.
+
+The name of each check is also the code of the finding that reports that it passed.
+"""
+MAX_MEMORY_BYTES: Final = 512 << 20
+_MAX_CPU_SECONDS: Final = 10
+_UNREADABLE: Final = warning("evidence-unreadable", "Reading the evidence took too much time or memory")
+
+
+class EvidenceEvaluation(Frozen):
+    """What the evidence shows: findings, passed checks, and the dependencies that have install scripts."""
+
+    findings: tuple[Finding, ...] = ()
+    passed: frozenset[str] = frozenset()
+    packages_with_scripts: frozenset[str] = frozenset()
+
+    @property
+    def failed(self) -> frozenset[str]:
+        """The evidence-based checks that did not pass, including those for which there is no evidence."""
+        return CHECKS - self.passed
+
+
+def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvaluation:
+    """Parse the evidence in the sandbox, and then verify any signed provenance in this process.
+
+    The provenance check passes only if this process verifies a signature, so a compromised sandboxed process
+    cannot make that check pass.
+    """
+    earlier = inputs.baseline.evidence if inputs.baseline else ()
+    if not (inputs.evidence or earlier or inputs.checks & CHECKS):
+        return EvidenceEvaluation()  # Returning early avoids the cost of importing the parsers.
+    files, artifacts = _load(inputs.evidence), {file.name: _find_digests(file) for file in inputs.artifacts}
+    try:
+        findings, lists = _read_claims(inputs, files, _load(earlier), artifacts, until)
+    except ValueError:
+        return EvidenceEvaluation(findings=(_UNREADABLE,))
+    claimed = {finding.code for finding in findings if finding.mark is Severity.CLAIM}
+    passed = claimed & (CHECKS - {PROVENANCE})
+    if signed := [data for name in lists.get("signed", ()) if (data := files.get(name))]:
+        from signer_agent.inspection.evidence.provenance import evaluate_provenance
+
+        findings.append(evaluate_provenance(inputs, signed, artifacts, until=until))
+        are_all_readable = all(finding.code != _UNREADABLE.code for finding in findings)
+        if findings[-1].mark is Severity.PROVED and are_all_readable:
+            passed.add(PROVENANCE)
+    elif PROVENANCE in inputs.checks:
+        findings.append(warning("provenance-missing", "No signed build provenance is attached"))
+    scripted = frozenset(lists.get("scripted", ()))
+    return EvidenceEvaluation(
+        findings=tuple(findings), passed=frozenset(passed), packages_with_scripts=scripted
+    )
+
+
+def _read_claims(
+    inputs: InspectionInput,
+    files: Mapping[str, bytes | None],
+    earlier: Mapping[str, bytes | None],
+    artifacts: Mapping[str, frozenset[str]],
+    until: float,
+) -> tuple[list[Finding], dict[str, list[str]]]:
+    """Return the findings about the reports, and the names of signed files and of packages with scripts."""
+    from signer_agent.inspection.evidence.files import write_claims
+
+    for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
+        codecs.lookup(encoding)
+    read = partial(write_claims, inputs, files, earlier, artifacts)
+    return read_answer(
+        run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
+    )
+
+
+def _load(files: Sequence[LocalFile]) -> dict[str, bytes | None]:
+    return {file.name: Path(file.path).read_bytes() if file.path else None for file in files}
+
+
+def _find_digests(artifact: LocalFile) -> frozenset[str]:
+    """Return the digests by which evidence may identify an artifact. SHA-512 is included for npm."""
+    digests = {f"sha256:{artifact.sha256}"}
+    if artifact.path is not None:
+        with Path(artifact.path).open("rb") as file:
+            digests.add(f"sha512:{hashlib.file_digest(file, 'sha512').hexdigest()}")
+    return frozenset(digests)

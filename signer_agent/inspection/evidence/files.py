@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Detects the format of an evidence file and parses it into a report."""
+
+from collections.abc import Mapping
+from itertools import islice
+from typing import Final
+
+from quorumseal.frozen import replace
+from signer_agent.inspection.evidence.attestations import list_attestations, read_attestation
+from signer_agent.inspection.evidence.checks import find_claims
+from signer_agent.inspection.evidence.format_detection import UNSUPPORTED_REPORT
+from signer_agent.inspection.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
+from signer_agent.inspection.evidence.junit import read_junit
+from signer_agent.inspection.evidence.report_model import (
+    EvidenceFile,
+    EvidenceKind,
+    EvidenceReport,
+    list_reports,
+)
+from signer_agent.inspection.findings import write_answer
+from signer_agent.inspection.inspector_runner import InspectionInput
+
+MAX_REPORTS: Final = 64
+"""The most reports that one file of attestations may contain."""
+MAX_NAMES: Final = 1000
+MAX_DETAILS: Final = 20
+_MAX_SPACE_CHARS: Final = 100
+
+
+def write_claims(
+    inputs: InspectionInput,
+    files: Mapping[str, bytes | None],
+    earlier: Mapping[str, bytes | None],
+    artifacts: Mapping[str, frozenset[str]],
+) -> bytes:
+    """Parse the evidence of a release and its baseline, and return the output of the sandboxed process."""
+    now, before = ([read_evidence(*item) for item in group.items()] for group in (files, earlier))
+    return write_answer(
+        find_claims(inputs, now, before, artifacts),
+        signed={
+            file.name
+            for file in now
+            for report in list_reports([file])
+            if report.topic is EvidenceKind.PROVENANCE and report.is_signed
+        },
+        scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
+    )
+
+
+def read_evidence(name: str, data: bytes | None) -> EvidenceFile:
+    """Parse an evidence file, recording any error in the result. ``data`` is None if the file is missing."""
+    if data is None:
+        return EvidenceFile(name=name, problem="the file was erased or withheld")
+    try:
+        return EvidenceFile(name=name, report=read_file(data))
+    except UnreadableEvidenceError as error:
+        return EvidenceFile(name=name, problem=str(error))
+    except MemoryError:
+        return EvidenceFile(name=name, problem="reading the file takes too much memory")
+    except Exception as error:  # A parser that crashes on one malicious file must not hide the other files.
+        return EvidenceFile(name=name, problem=f"the file is malformed ({type(error).__name__})")
+
+
+def read_file(data: bytes) -> EvidenceReport:
+    """Parse an evidence file in the format that its contents indicate. The file name is never used.
+
+    Raises:
+        UnreadableEvidenceError: The file is malformed, ambiguous, or exceeds a limit.
+    """
+    beginning = data[:_MAX_SPACE_CHARS].removeprefix(b"\xef\xbb\xbf").lstrip()
+    if beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe")):  # The last two are UTF-16 byte order marks.
+        return _limit(read_junit(data))
+    if not beginning.startswith(b"{"):
+        return UNSUPPORTED_REPORT
+    documents = map(JsonNode, read_documents(data))
+    attestations = (node for document in documents for node in list_attestations(document))
+    reports = [_limit(read_attestation(node)) for node in islice(attestations, MAX_REPORTS)]
+    if next(attestations, None) is not None:
+        raise UnreadableEvidenceError(f"the file contains more than {MAX_REPORTS} reports")
+    reports.sort(key=lambda report: report.topic is not EvidenceKind.PROVENANCE)
+    return replace(reports[0], others=tuple(reports[1:]))
+
+
+def _limit(report: EvidenceReport) -> EvidenceReport:
+    """Truncate the lists that are only displayed, and reject a report whose other lists are too long."""
+    if max(len(report.about), len(report.packages_with_scripts)) > MAX_NAMES:
+        raise UnreadableEvidenceError(f"the report names more than {MAX_NAMES} files or packages")
+    return replace(
+        report,
+        details=report.details[:MAX_DETAILS],
+        severe=report.severe[:MAX_DETAILS],
+        vex_claims=report.vex_claims[:MAX_NAMES],
+    )

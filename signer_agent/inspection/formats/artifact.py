@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Detects the format of an artifact and reads it into an inventory, as its installer would see it.
+
+Installers choose a format by the file name, the first bytes, or the last bytes. This module rejects polyglot
+files, whose name, first bytes, and last bytes indicate different formats, because such a file could show
+different contents to each tool.
+"""
+
+import os
+import re
+from collections.abc import Iterator
+from mmap import mmap
+from pathlib import PurePosixPath
+from typing import Final
+
+from quorumseal.platforms.libc import pread
+from signer_agent.inspection.contents.inventory import (
+    DEFAULT_DIRECTORY_MODE,
+    ArchiveFormat,
+    Inventory,
+    has_contents,
+)
+from signer_agent.inspection.formats.container_image import NotAnImageError, check_is_no_image, read_image
+from signer_agent.inspection.formats.debian_package import MAGIC as DEB_MAGIC
+from signer_agent.inspection.formats.debian_package import read_deb
+from signer_agent.inspection.formats.decompression import (
+    AmbiguousArchiveError,
+    BoundedStream,
+    ResourceBudget,
+    UnreadableArtifactError,
+    find_compression,
+    load_zstd,
+    read_part,
+    unpack,
+)
+from signer_agent.inspection.formats.file_collector import FileCollector, FileSelection
+from signer_agent.inspection.formats.installed_names import (
+    check_npm_layout,
+    check_wheel_layout,
+    find_case_collisions,
+    find_top_directory,
+    find_wheel_collisions,
+    is_disguised_manifest,
+    is_misleading,
+    without_version,
+    without_wheel_version,
+)
+from signer_agent.inspection.formats.source_code import is_code
+from signer_agent.inspection.formats.tar_archive import BLOCK, is_tar, read_tar
+from signer_agent.inspection.formats.zip_archive import has_zip_at_end, read_zip
+
+_ZIP_SUFFIXES: Final = (".whl", ".jar", ".zip", ".war", ".ear", ".aar", ".apk", ".nupkg", ".vsix", ".egg")
+_NPM_SUFFIXES: Final = (".tgz", ".tar.gz", ".tar")
+_PROGRAM_SUFFIXES: Final = ("", ".run", ".command")
+_OTHER_ARCHIVES: Final = {
+    b"\xed\xab\xee\xdb": "an RPM package",
+    b"7z\xbc\xaf'\x1c": "a 7z archive",
+    b"Rar!": "a RAR archive",
+}
+
+
+_reserve: Final = mmap(-1, 24 << 20)
+"""Memory that is released after a ``MemoryError``, so that the process can still report the error."""
+
+
+def load_decoders() -> None:
+    """Import the decoders in advance, because a sandboxed process cannot import modules."""
+    load_zstd()
+    "".encode("unicode_escape")  # Error messages use this codec to quote untrusted text.
+
+
+def read_artifact(
+    descriptor: int, name: str, seconds: float, *, with_git_digests: bool, sought: FileSelection | None = None
+) -> Inventory:
+    """Return the inventory of an artifact. If reading fails, its ``incomplete`` field gives the reason.
+
+    This function parses untrusted data, so call it through ``sandboxed_reader``.
+
+    Args:
+        descriptor: An open file descriptor of the artifact.
+        name: The artifact's file name, which affects how installers interpret it.
+        seconds: The limit on CPU time.
+        with_git_digests: Whether to compute the Git blob ID of each file.
+        sought: Receives the contents of the files that a diff needs.
+    """
+    size = os.lseek(descriptor, 0, os.SEEK_END)
+    budget = ResourceBudget(size, seconds)
+
+    def start(format_: ArchiveFormat) -> FileCollector:
+        return FileCollector(format_, budget, sought or FileSelection(), with_git_digests=with_git_digests)
+
+    def open_unpacked(*, single_stream: bool = False) -> Iterator[bytes]:
+        return unpack(read_part(descriptor, 0, size), budget, single_stream=single_stream)
+
+    collector = start(ArchiveFormat.FILE)
+    try:
+        head = pread(descriptor, BLOCK, 0)
+        _check_name_fits(name, head, open_unpacked())
+        if _is_zip(head, name):
+            collector = start(ArchiveFormat.ZIP)
+            read_zip(descriptor, size, collector)
+        elif head.startswith(DEB_MAGIC):
+            collector = start(ArchiveFormat.DEBIAN)
+            read_deb(descriptor, size, collector)
+        elif is_tar(BoundedStream(open_unpacked()).peek(BLOCK)):
+            collector = start(ArchiveFormat.IMAGE)
+            try:
+                read_image(BoundedStream(open_unpacked()), collector)
+            except NotAnImageError:
+                collector = start(ArchiveFormat.ARCHIVE)
+                read_tar(BoundedStream(open_unpacked(single_stream=True)), collector)
+                check_is_no_image(BoundedStream(open_unpacked()), collector)
+        elif has_zip_at_end(descriptor, size):
+            collector = start(ArchiveFormat.ZIP)
+            read_zip(descriptor, size, collector)
+        else:
+            _check_known(head)
+            unpacked_size = sum(map(len, open_unpacked()))
+            collector.add_file(without_version(name), unpacked_size, open_unpacked())
+        if _is_polyglot_zip(descriptor, size, collector.format, name):
+            raise AmbiguousArchiveError("the file is also a valid zip, so installers may see different files")
+        _check_layout(collector, name, head)
+    except UnreadableArtifactError as error:
+        collector.incomplete = str(error)
+    except MemoryError:
+        _reserve.close()
+        collector.incomplete = "reading the file took too much memory"
+    except Exception:  # A malicious artifact may cause errors that we did not anticipate.
+        collector.incomplete = "the file is corrupt"
+    return _name_as_installed(collector, name)
+
+
+def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
+    """Reject a file whose format does not match its extension.
+
+    npm searches any file for tar headers, and dpkg also accepts old package formats that we do not read.
+    """
+    fits = head.startswith(DEB_MAGIC) or not name.lower().endswith(".deb")
+    if name.lower().endswith(_NPM_SUFFIXES):
+        is_other = (
+            _is_zip(head, name) or head.startswith(DEB_MAGIC) or find_compression(head) not in ("", ".gz")
+        )
+        has_no_room_for_header = len(head) < BLOCK and not find_compression(head)
+        fits = not is_other and (has_no_room_for_header or is_tar(BoundedStream(unpacked).peek(BLOCK)))
+    elif is_code(name):
+        fits = not _has_archive_header(head)
+    if not fits:
+        raise AmbiguousArchiveError("the format does not match the file name, so installers may disagree")
+
+
+def _has_archive_header(head: bytes) -> bool:
+    """Return whether a file begins with fields that no diff shows, but that a shell would run."""
+    return bool(find_compression(head)) or is_tar(head) or head.startswith((b"PK\3\4", b"PK\5\6", DEB_MAGIC))
+
+
+def _check_layout(collector: FileCollector, name: str, head: bytes) -> None:
+    """Reject an archive whose files would end up in different places depending on the tool that opens it."""
+    # The last part of a version, as in install-1.2, is not a file extension.
+    may_be_run = PurePosixPath(re.sub(r"\.\d[^.]*", "", name)).suffix.lower() in _PROGRAM_SUFFIXES
+    if may_be_run and _has_archive_header(head) and collector.format is not ArchiveFormat.IMAGE:
+        raise UnreadableArtifactError(
+            "the file is an archive but is named like a program. Ask for a name such as NAME.tar.gz"
+        )
+    if name.lower().endswith(_ZIP_SUFFIXES) and not head.startswith(b"PK"):
+        raise AmbiguousArchiveError("a program precedes the zip data, so streaming readers find no files")
+    if collector.format is ArchiveFormat.ARCHIVE and not collector.has_dot_prefix:
+        check_npm_layout(collector.files, find_top_directory(collector.files, collector.directories))
+    if _is_wheel(collector, name):
+        check_wheel_layout(collector.files)
+
+
+def _is_wheel(collector: FileCollector, name: str) -> bool:
+    return collector.format is ArchiveFormat.ZIP and name.endswith(".whl")
+
+
+def _is_zip(head: bytes, name: str) -> bool:
+    """Return whether installers treat a file as a zip because of its name or its first bytes."""
+    return head.startswith((b"PK\3\4", b"PK\5\6")) or name.lower().endswith(_ZIP_SUFFIXES)
+
+
+def _is_polyglot_zip(descriptor: int, size: int, format_: ArchiveFormat, name: str) -> bool:
+    """Return whether pip would treat a file of another format as a zip. pip checks the end of a file first.
+
+    A saved image is exempt, because it can legitimately end with a jar and is never installed with pip.
+    """
+    if format_ is ArchiveFormat.ZIP or (format_ is ArchiveFormat.IMAGE and name.endswith(".tar")):
+        return False
+    return has_zip_at_end(descriptor, size)
+
+
+def _check_known(head: bytes) -> None:
+    for magic, what in _OTHER_ARCHIVES.items():
+        if head.startswith(magic):
+            raise UnreadableArtifactError(f"the file is {what}, which Quorumseal cannot read yet")
+
+
+def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
+    """Build the inventory from the collected files, using the names that they have after installation."""
+    has_top_directory = collector.format is ArchiveFormat.ARCHIVE or (
+        collector.format is ArchiveFormat.ZIP and file_name.lower().endswith(".zip")
+    )
+    top_directory = find_top_directory(collector.files, collector.directories) if has_top_directory else ""
+    is_wheel = _is_wheel(collector, file_name)
+
+    def rename(name: str) -> str:
+        if not name:
+            return ".." if top_directory else "."
+        if top_directory:
+            return name.partition("/")[2] or "."
+        return without_wheel_version(name) if is_wheel else name
+
+    names = {name: rename(name) for name in collector.files}
+    files = {names[name]: file for name, file in collector.files.items()}
+    texts = {names[name]: text for name, text in collector.texts.items()}
+    entries = sorted([*collector.files, *filter(None, collector.directories)])
+    directories = {
+        rename(name): mode
+        for name, mode in collector.directories.items()
+        if mode not in ("", DEFAULT_DIRECTORY_MODE) or not has_contents(name, entries)
+    }
+    collisions = find_wheel_collisions(collector.files) if is_wheel else ()
+    duplicates = {*map(rename, collector.duplicates), *collisions}
+    is_npm = collector.format is ArchiveFormat.ARCHIVE and "package.json" in files
+    duplicates |= find_case_collisions(files, [*texts, *filter(is_code, files)] if is_npm else texts)
+    # The removed top-level directory is checked too. A newline in its name could prevent the patterns for
+    # file names from matching.
+    misleading = {new if is_misleading(new) else old for old, new in names.items() if is_misleading(old)}
+    unread = {*(names.get(name, name) for name in collector.unread), *filter(is_disguised_manifest, files)}
+    return Inventory(
+        format=collector.format,
+        files=files,
+        directories=directories,
+        top_directory="./" * collector.has_dot_prefix + top_directory,
+        texts=texts,
+        addresses=frozenset(collector.addresses),
+        abilities=frozenset(collector.abilities),
+        settings=collector.settings,
+        outside=tuple(sorted(collector.outside)),
+        duplicates=tuple(sorted(duplicates)),
+        misleading=tuple(sorted(misleading)),
+        unread=tuple(sorted(unread)),
+        incomplete=collector.incomplete,
+    )

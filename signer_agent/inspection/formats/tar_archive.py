@@ -1,0 +1,346 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the subset of the tar format that common tools write and on which installers agree.
+
+Any tar feature outside that subset is rejected, because an attacker could use the feature to install files
+that approvers never see. For example, npm skips a header that it considers invalid and then interprets the
+file's contents as more headers, whereas Python stops reading at that point. Python's ``tarfile`` is also
+unsuitable for untrusted input: it keeps every header in memory, follows offsets backward, and takes 30
+seconds for a million files.
+"""
+
+import hashlib
+import re
+import struct
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Final
+from urllib.parse import quote
+
+from quorumseal.frozen import Frozen, replace
+from signer_agent.inspection.formats.decompression import (
+    AmbiguousArchiveError,
+    BoundedStream,
+    UnreadableArtifactError,
+)
+from signer_agent.inspection.formats.file_collector import FileCollector, decode_name
+
+BLOCK: Final = 512
+CONTROL_DIRECTORY: Final = "DEBIAN"
+"""The directory under which the control files of a Debian package are listed."""
+_MAX_HEADER_BYTES: Final = 1 << 20
+_SET_UID, _SET_GID, _GROUP_RUNS = 0o4000, 0o2000, 0o010
+_FILES, _HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY = (b"0", b"\0"), b"1", b"2", b"5"
+_DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
+_LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
+_PAX, _PAX_FOR_ALL = b"x", b"g"
+_HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s32s32s8s8s155s12s")
+_POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
+_NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
+"""Matches a numeric field that is octal, or binary and small enough for JavaScript to represent exactly."""
+_TIMES_AFTER_PREFIX: Final = re.compile(rb"\0[0-7]{11}\0[0-7]{11}\0\Z")
+"""npm's tar library writes two timestamps after the name prefix. Other readers stop at the preceding NUL."""
+_CHECKSUM: Final = re.compile(rb" *([0-7]+)[ \0]+")
+_RECORD_LENGTH: Final = re.compile(rb"([1-9]\d{0,6}) ")
+_RECORD: Final = re.compile(
+    rb"""(?: (?:path|linkpath)=[^\0\n]+
+    | (?:size|uid|gid|SCHILY\.(?:dev|ino|nlink))=\d{1,20}
+    | (?:[acm]time|LIBARCHIVE\.creationtime)=-?\d{1,20}(?:\.\d{1,20})?
+    | (?:[ug]name|comment|SCHILY\.fflags|APK-TOOLS\.checksum\.SHA1)=[^\0\n]*
+    # Attributes are binary. npm treats each line as a record, so no word may follow a newline.
+    | (?:SCHILY|LIBARCHIVE)\.xattr\.[^=\0\n]+=[^\n]*+(?!.*[a-z]{3}).*
+    )\n""",
+    re.VERBOSE | re.DOTALL,
+)
+_CAPABILITY: Final = b"SCHILY.xattr.security.capability"
+_ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
+"""Matches extended attributes and file flags, except the metadata that macOS attaches to most files."""
+_OVERLAY_ATTRIBUTE: Final = re.compile(
+    rb"\w+\.xattr\.(?:trusted|user)\.(?:(?:fuse)?overlay(?:fs)?\.(?!impure$|origin$)|containers\.)"
+)
+"""Matches overlayfs attributes. Some builders leak ``impure`` and ``origin``, which change no file."""
+_OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
+_MAX_OWNER_BYTES: Final = 64
+_ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
+_AMBIGUOUS_ENTRY: Final = "the archive has an entry that installers interpret differently"
+
+
+class TarEntry(Frozen):
+    """The header of one tar entry, combined with its extended headers."""
+
+    name: bytes
+    kind: bytes
+    size: int
+    mode: int
+    link: bytes
+    owner: tuple[bytes, ...]
+    """The user ID and group ID in decimal, followed by the user name and group name."""
+    device: tuple[int, int]
+    has_capabilities: bool = False
+    attributes_digest: str = ""
+    """A digest of the extended attributes, if there are any."""
+    has_overlay_attributes: bool = False
+    """Whether an extended attribute tells overlayfs to hide files, or to take them from elsewhere."""
+    short_name: bytes = b""
+    """The name in the header itself, if npm may not install the file under its extended name."""
+
+    @property
+    def is_file(self) -> bool:
+        return self.kind in _FILES
+
+    @property
+    def is_directory(self) -> bool:
+        return self.kind == _DIRECTORY
+
+    @property
+    def is_hard_link(self) -> bool:
+        return self.kind == _HARD_LINK
+
+    @property
+    def is_symbolic_link(self) -> bool:
+        return self.kind == _SYMBOLIC_LINK
+
+    @property
+    def runs_as_owner(self) -> bool:
+        """Whether the file runs with extra privileges, through setuid, setgid, or Linux capabilities."""
+        set_gid = self.mode & _SET_GID and self.mode & _GROUP_RUNS
+        return bool(self.mode & _SET_UID or set_gid or self.has_capabilities)
+
+    def describe_mode(self, *, with_owner: bool) -> str:
+        """Return everything that an installer sets besides the name and the contents."""
+        parts = [] if self.kind == _SYMBOLIC_LINK else [f"{self.mode & 0o7777:04o}"]
+        is_root = self.owner[:2] == (b"0", b"0") and {*self.owner[2:]} <= {b"", b"root"}
+        if (with_owner or self.runs_as_owner) and not is_root:
+            user_id, group_id, user, group = map(quote, self.owner)
+            parts.append(f"owner {user_id}:{group_id}" + (f" ({user}:{group})" if user or group else ""))
+        if self.kind in _DEVICES:
+            parts.append(f"type {self.kind.decode()}, device {self.device[0]}:{self.device[1]}")
+        if self.attributes_digest:
+            parts.append(f"extended attributes {self.attributes_digest}")
+        return ", ".join(parts)
+
+
+def is_tar(head: bytes) -> bool:
+    """Return whether any reader could accept the first header's checksum. Old tars have no magic number.
+
+    This function is more lenient than ``read_entries``, so that an unusual tar is rejected instead of
+    overlooked.
+    """
+    declared = re.match(rb"[\s\0]*([0-7]+)", head[148:156])
+    if len(head) < BLOCK or declared is None:
+        return False
+    header = head[:148] + b" " * 8 + head[156:BLOCK]
+    return int(declared[1], 8) in (sum(header), sum(memoryview(header).cast("b")))
+
+
+def _has_checksum(block: bytes) -> bool:
+    parsed = _CHECKSUM.fullmatch(block[148:156])
+    total = sum(block.translate(None, b"\0"))  # Most bytes are zero, and removing them speeds up the sum.
+    return parsed is not None and int(parsed[1], 8) == total - sum(block[148:156]) + 8 * 32
+
+
+def _check_unambiguous(is_unambiguous: object) -> None:
+    if not is_unambiguous:
+        raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY)
+
+
+@lru_cache  # Owners, modes, and times usually repeat from one entry to the next.
+def _number(field: bytes) -> int:
+    number = _NUMBER.fullmatch(field)
+    if number is None:
+        raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY)
+    return int(number[1], 8) if number[1] else int.from_bytes(number[2] or b"")
+
+
+def _text(field: bytes) -> bytes:
+    text = field.rstrip(b"\0")
+    _check_unambiguous(b"\0" not in text)
+    return text
+
+
+def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = "") -> None:
+    """Add all entries of a tar to the collector. ``below`` is a directory prefix to add to their names."""
+    begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
+    for entry in read_entries(stream):
+        name = collector.read_name(entry.name)
+        if collector.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
+            raise AmbiguousArchiveError("the package installs files that would be mistaken for control files")
+        if entry.is_directory:
+            collector.add_directory(
+                (below + name).rstrip("/"), entry.describe_mode(with_owner=collector.in_system)
+            )
+            continue
+        if not name:
+            _check_unambiguous(collector.outside)  # Only a directory can be named ".".
+            continue
+        # npm strips the first path component, even if it is ".", and then anything that looks like a root.
+        if not collector.in_system:
+            collector.has_dot_prefix = entry.name.startswith(b"./")
+            begins_with_dot.add(collector.has_dot_prefix)
+            _check_unambiguous(len(begins_with_dot) == 1)
+            _check_unambiguous(not _ROOT_IN_DIRECTORY.match(entry.name))
+            npm_names.add(entry.name.partition(b"/")[2].lower())
+            if entry.short_name and entry.is_file:  # npm installs nothing but files.
+                short_names.append(entry.short_name)
+        add_entry(stream, collector, entry, below + name, below=below)
+    _check_short_names(short_names, npm_names)
+    collector.check_tree()
+
+
+def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
+    """Reject an npm package with a file that npm may install under another name.
+
+    A tar entry can have a short name in its basic header and a full name in an extended header. npm decodes
+    each chunk of its input separately, so it misreads a full name in which a multibyte character spans two
+    chunks. After misreading a multibyte character, npm garbles a GNU long name, or uses the short name
+    instead of a pax name. An attacker can choose a full name that is harmful when it is truncated or
+    transliterated to a short name, so a non-ASCII full name is accepted only if it is a pax name that equals
+    the short name. A Python sdist with a package.json is not exempt, because npm can install that too.
+    """
+    is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
+    if is_npm and short_names:
+        raise UnreadableArtifactError(
+            "npm may install a file under a different name. "
+            "Reject the release, and ask for ASCII file names, or for short names packed by npm pack"
+        )
+
+
+def add_entry(
+    stream: BoundedStream, collector: FileCollector, entry: TarEntry, name: str, *, below: str = ""
+) -> None:
+    """Add one file, link, or device to the collector. The caller must already have validated ``name``."""
+    mode = entry.describe_mode(with_owner=collector.in_system)
+    collector.budget.spend_name(mode)
+    if entry.is_file:
+        data = stream.read_parts(entry.size)
+        collector.add_file(name, entry.size, data, runs_as_owner=entry.runs_as_owner, mode=mode)
+    elif entry.kind == _HARD_LINK:
+        collector.add_hard_link(name, below + collector.read_name(entry.link), mode=mode)
+    elif entry.kind == _SYMBOLIC_LINK:
+        collector.add_link(name, decode_name(entry.link), mode=mode)
+    else:
+        collector.add_link(name, _DEVICES[entry.kind], mode=mode)
+
+
+def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
+    """Yield each entry of a tar. The caller may read the entry's data from ``stream``, or leave it unread."""
+    extended, kinds = dict[bytes, bytes](), b""
+    while any(block := stream.read(BLOCK)):
+        header = _read_header(block)
+        if header.kind not in (*_LONG_NAMES, _PAX, _PAX_FOR_ALL):
+            yield from _yield_and_skip(stream, _read_entry(header, extended, is_pax=kinds == _PAX))
+            extended, kinds = {}, b""
+            continue
+        if kinds and kinds + header.kind not in (b"LK", b"KL"):
+            raise AmbiguousArchiveError("the archive has several extended headers for one file")
+        parsed = _read_extended(header.kind, _read_padded(stream, header.size))
+        if header.kind == _PAX_FOR_ALL:
+            _check_unambiguous(
+                parsed.keys() == {b"comment"}
+            )  # git archive stores the commit ID in this comment.
+        else:
+            extended, kinds = extended | parsed, kinds + header.kind
+    if kinds or len(block) % BLOCK:
+        raise UnreadableArtifactError("the archive is truncated")
+    _check_nothing_follows(stream)
+
+
+def _yield_and_skip(stream: BoundedStream, entry: TarEntry) -> Iterator[TarEntry]:
+    before = stream.position
+    yield entry
+    end = before + -(-entry.size // BLOCK) * BLOCK
+    for _ in stream.read_parts(end - stream.position):
+        pass
+
+
+def _read_header(block: bytes) -> TarEntry:
+    """Parse and validate one header block, without applying any extended headers."""
+    if len(block) < BLOCK:
+        raise UnreadableArtifactError("the archive is truncated")
+    if not _has_checksum(block):
+        raise UnreadableArtifactError("the archive is corrupt")
+    fields = _HEADER.unpack(block)
+    name, mode, user_id, group_id, size, time, _, kind, link, form = fields[:10]
+    user, group, major, minor, prefix, rest = fields[10:]
+    _number(time)
+    ids = (b"%d" % _number(user_id), b"%d" % _number(group_id))
+    owner = (*ids, user.partition(b"\0")[0], group.partition(b"\0")[0])
+    if form == _POSIX:
+        prefix = _TIMES_AFTER_PREFIX.sub(b"", prefix)
+    name, link, prefix = _text(name), _text(link), _text(prefix)
+    _check_unambiguous(name and not any(rest))
+    _check_unambiguous(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
+    _check_unambiguous(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
+    # Python treats an old-style file entry with a trailing slash as a directory, regardless of its long name.
+    _check_unambiguous(kind != b"\0" or not name.endswith(b"/"))
+    name = prefix + b"/" + name if prefix else name
+    return TarEntry(
+        name=name,
+        kind=kind,
+        size=_number(size),
+        mode=_number(mode),
+        link=link,
+        owner=owner,
+        device=(_number(major), _number(minor)),
+    )
+
+
+def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bool) -> TarEntry:
+    name = extended.get(b"path", header.name)
+    if header.is_file:
+        _check_unambiguous(not name.endswith(b"/"))
+    else:
+        _check_unambiguous(
+            header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES) and not header.size
+        )
+    if not extended:
+        return header
+    _check_unambiguous(header.link or b"linkpath" not in extended)
+    if b"size" in extended and extended[b"size"] != b"%d" % header.size:
+        raise AmbiguousArchiveError("the archive declares two different sizes for one file")
+    owner = tuple(map(extended.get, _OWNER_KEYS, header.owner))
+    _check_unambiguous(max(map(len, owner)) <= _MAX_OWNER_BYTES)
+    attributes = sorted(item for item in extended.items() if _ATTRIBUTE.match(item[0]))
+    return replace(
+        header,
+        name=name,
+        link=extended.get(b"linkpath", header.link),
+        owner=owner,
+        has_capabilities=_CAPABILITY in extended,
+        has_overlay_attributes=any(map(_OVERLAY_ATTRIBUTE.match, extended)),
+        attributes_digest=hashlib.sha256(repr(attributes).encode()).hexdigest()[:32] if attributes else "",
+        short_name=b"" if name.isascii() or (is_pax and name == header.name) else header.name,
+    )
+
+
+def _read_padded(stream: BoundedStream, size: int) -> bytes:
+    if size > _MAX_HEADER_BYTES:
+        raise UnreadableArtifactError("the archive has an extended header that is too large")
+    data = stream.read(-(-size // BLOCK) * BLOCK)
+    if len(data) < size:
+        raise UnreadableArtifactError("the archive is truncated")
+    _check_unambiguous(size and not any(data[size:]))  # Python would parse the padding as additional records.
+    return data[:size]
+
+
+def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
+    """Parse a pax header or a GNU long name into the fields that it sets for the next entry."""
+    if kind in _LONG_NAMES:
+        _check_unambiguous(_text(data) and data.endswith(b"\0"))
+        return {_LONG_NAMES[kind]: _text(data)}
+    parsed, at = dict[bytes, bytes](), 0
+    while at < len(data):
+        length = _RECORD_LENGTH.match(data, at)
+        if length is None or (at := at + int(length[1])) > len(data):
+            raise UnreadableArtifactError("the archive is corrupt")
+        record = data[length.end() : at]
+        key, _, value = record[:-1].partition(b"=")
+        _check_unambiguous(_RECORD.fullmatch(record) and key not in parsed)
+        parsed[key] = value
+    return parsed
+
+
+def _check_nothing_follows(stream: BoundedStream) -> None:
+    """Reject data after the end-of-archive marker, because some installers stop there and others continue."""
+    while data := stream.read_up_to(1 << 20):
+        if bytes(data).strip(b"\0"):
+            raise AmbiguousArchiveError("there is extra data after the end of the archive")

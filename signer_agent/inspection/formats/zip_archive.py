@@ -1,0 +1,346 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads zip archives, such as wheels and jars, and rejects those that have more than one interpretation.
+
+A zip describes each file twice: in a local header before the file's data, and in the central directory at the
+end. pip and Java's class loader read the directory. Streaming readers, such as ``JarInputStream`` and uv
+during a download, read the local headers. An attacker who makes the local headers differ from the central
+directory can show one set of files to the approvers and install another.
+
+This reader therefore requires the archive to be exactly the following sequence, with no gaps or overlaps:
+
+1. optionally a program, which is listed like a file (``artifact`` rejects one in a package such as a jar);
+2. for each file, its local header, its data, and a data descriptor if the header announces one;
+3. optionally the signing block of an Android app;
+4. the central directory;
+5. optionally the zip64 end record and its locator;
+6. the end record and its comment.
+
+Every value that is stored twice must be equal in both places, and compressed data must end exactly where the
+directory says. A flag or an extra field is accepted only if it is known not to affect what is installed.
+"""
+
+import re
+import stat
+import struct
+from collections.abc import Iterator
+from typing import Final
+from zlib import crc32
+
+from quorumseal.frozen import Frozen
+from quorumseal.platforms.libc import pread
+from signer_agent.inspection.formats.decompression import (
+    AmbiguousArchiveError,
+    UnreadableArtifactError,
+    inflate_raw,
+    read_part,
+)
+from signer_agent.inspection.formats.file_collector import FileCollector
+
+_END: Final = struct.Struct("<4s4H2LH")
+_END_64: Final = struct.Struct("<4sQ2H2L4Q")
+_LOCATOR_64: Final = struct.Struct("<4sLQL")
+_LISTED: Final = struct.Struct("<4s6H3L5H2L")
+_LOCAL: Final = struct.Struct("<4s5H3L2H")
+_SIGNATURE: Final = re.compile(rb"PK(?:\x01\x02|\x03\x04|\x05\x06|\x06[\x06\x07]|\x07\x08)")
+_MAX_COMMENT_BYTES: Final = 0xFFFF
+_MAX_LIST_BYTES: Final = 24 << 20
+_SIGNING_BLOCK_END: Final = struct.Struct("<Q16s")
+_MAX_SIGNING_BLOCK_BYTES: Final = 1 << 20
+_PAGE_BYTES: Final = 4096
+_COMPRESSION_LEVEL, _HAS_DESCRIPTOR, _UTF_8 = 0x6, 0x8, 0x800
+_STORED, _DEFLATED = 0, 8
+_MAX_32, _MAX_16 = 0xFFFFFFFF, 0xFFFF
+_MAX_VERSION_NEEDED: Final = 46
+"""unzip skips a file that needs a later version of the format."""
+_UNIX: Final = 3
+_DOS_LABEL_OR_DIRECTORY: Final = 0x18
+_ZIP_64, _UNICODE_NAME, _PADDING = 0x0001, 0x7075, 0x0000
+_HARMLESS_EXTRA_FIELDS: Final = {0x000A, 0x5455, 0x5855, 0x7855, 0x7875, 0x6375, 0xCAFE, 0xD935, 0xA220}
+"""Timestamps, user IDs (which no installer restores), a Unicode comment, the jar marker, and alignment."""
+_PROGRAM_IN_FRONT: Final = "program in front of the zip"
+_DISAGREE: Final = "the zip's central directory and its other records disagree"
+
+
+class ZipMember(Frozen):
+    """A file or directory, as the central directory describes it."""
+
+    raw_name: bytes
+    flags: int
+    method: int
+    checksum: int
+    packed_size: int
+    size: int
+    start: int
+    system: int
+    attributes: int
+
+    @property
+    def unix_mode(self) -> int:
+        return self.attributes >> 16
+
+    @property
+    def mode(self) -> str:
+        """The permissions, with everything that decides whether an installer applies them."""
+        mode, is_directory = self.unix_mode, self.raw_name.endswith(b"/")
+        parts = [f"{stat.S_IMODE(mode):04o}"] if mode else []
+        if stat.S_ISLNK(mode):
+            parts.append("symbolic link")
+        if not is_directory and (mode & 0o111 or stat.S_ISLNK(mode)):
+            # pip applies executable bits only with a file type, and uv only if the zip was made on Unix.
+            parts += [] if stat.S_IFMT(mode) else ["without a file type"]
+            parts += [] if self.system == _UNIX else [f"made on system {self.system}"]
+        return ", ".join(parts)
+
+
+class _Directory(Frozen):
+    """The position of the central directory."""
+
+    start: int
+    length: int
+    count: int
+    origin: int
+    """The position that offsets count from.
+
+    The position is nonzero if a program was prepended to a finished zip.
+    """
+
+
+def _check_agreement(agrees: object) -> None:
+    if not agrees:
+        raise AmbiguousArchiveError(_DISAGREE)
+
+
+def find_end(descriptor: int, size: int) -> int:
+    """Return the offset of the zip's end-of-central-directory record, or -1 if there is none."""
+    start = max(0, size - _END.size - _MAX_COMMENT_BYTES)
+    tail = pread(descriptor, size - start, start)
+    # Exclude the fields of a final record from the search, because they may contain the signature by chance.
+    index = tail.rfind(b"PK\5\6", 0, max(0, len(tail) - _END.size + 4))
+    return start + index if index >= 0 else -1
+
+
+def has_zip_at_end(descriptor: int, size: int) -> bool:
+    """Return whether Python would find a zip at the end of a file, regardless of how the file begins."""
+    at = find_end(descriptor, size)
+    if at < 0:
+        return False
+    length = _END.unpack(pread(descriptor, _END.size, at))[5]
+    begins = pread(descriptor, 4, at - length) if length <= at else b""
+    return begins == b"PK\1\2" or pread(descriptor, 4, max(0, at - _LOCATOR_64.size)) == b"PK\6\7"
+
+
+def read_zip(descriptor: int, size: int, collector: FileCollector) -> None:
+    """Validate the structure of a zip, and add all of its files and directories to the collector."""
+    directory = _find_directory(descriptor, size)
+    members = sorted(_list_members(descriptor, directory), key=lambda member: member.start)
+    files_end, padding = _find_signing_block(descriptor, directory.start)
+    position = members[0].start if members else files_end
+    _add_program_in_front(descriptor, position, collector)
+    for member in members:
+        _check_agreement(member.start == position)
+        data_start, position = _check_local_header(descriptor, member)
+        _add_member(member, _read_data(descriptor, member, data_start, collector), collector)
+    _check_agreement(files_end - padding <= position <= files_end)
+    collector.check_tree()
+
+
+def _find_signing_block(descriptor: int, end: int) -> tuple[int, int]:
+    """Return the offset of an Android APK signing block and the number of zero bytes that precede it.
+
+    If there is no such block, the result is ``(end, 0)``. A block that contains a local file header is not
+    accepted as a signing block, because some installers search for the next header and would find that file.
+    """
+    tail = pread(descriptor, _SIGNING_BLOCK_END.size, max(0, end - _SIGNING_BLOCK_END.size))
+    length, magic = _SIGNING_BLOCK_END.unpack(tail.ljust(_SIGNING_BLOCK_END.size))
+    start = end - length - 8  # The length is stored at both ends of the block, and excludes the first copy.
+    if magic != b"APK Sig Block 42" or start < 0 or not len(tail) <= length <= _MAX_SIGNING_BLOCK_BYTES:
+        return end, 0
+    block = pread(descriptor, end - start, start)
+    if block[:8] != tail[:8] or b"PK\3\4" in block:
+        return end, 0
+    before = pread(descriptor, min(start, _PAGE_BYTES), max(0, start - _PAGE_BYTES))
+    return start, len(before) - len(before.rstrip(b"\0"))
+
+
+def _add_program_in_front(descriptor: int, size: int, collector: FileCollector) -> None:
+    if size:
+        _check_agreement(pread(descriptor, 2, 0) != b"PK")
+        collector.add_file(_PROGRAM_IN_FRONT, size, _charge_budget(read_part(descriptor, 0, size), collector))
+
+
+def _add_member(member: ZipMember, data: Iterator[bytes], collector: FileCollector) -> None:
+    # Without the flag, Python decodes a name as code page 437 and Java decodes it as UTF-8.
+    if not member.raw_name.isascii() and not member.flags & _UTF_8:
+        raise AmbiguousArchiveError("the archive has a non-ASCII file name whose encoding is not declared")
+    name, is_directory = collector.read_name(member.raw_name), member.raw_name.endswith(b"/")
+    if is_directory:
+        _check_agreement(not any(data))
+        collector.add_directory(name, member.mode)
+        return
+    kind = stat.S_IFMT(member.unix_mode)
+    if kind not in (0, stat.S_IFREG, stat.S_IFLNK) or member.attributes & _DOS_LABEL_OR_DIRECTORY:
+        raise AmbiguousArchiveError("the archive has an entry that only some installers treat as a file")
+    if kind == stat.S_IFLNK and member.size < _MAX_16:
+        target = b"".join(data)  # pip and Java write a regular file, but unzip creates a symbolic link.
+        collector.check_link(name, target.decode("utf-8", "backslashreplace"))
+        data = iter([target])
+    if name:
+        collector.add_file(name, member.size, data, mode=member.mode)
+
+
+def _read_data(descriptor: int, member: ZipMember, start: int, collector: FileCollector) -> Iterator[bytes]:
+    """Yield the contents of a file, and check that a streaming reader finds the same end."""
+    packed = read_part(descriptor, start, member.packed_size)
+    is_deflated = member.method == _DEFLATED
+    checksum, size, tail = 0, 0, b""
+    for data in inflate_raw(packed, collector.budget) if is_deflated else _charge_budget(packed, collector):
+        checksum, size = crc32(data, checksum), size + len(data)
+        if not is_deflated and member.flags & _HAS_DESCRIPTOR:
+            # A streaming reader can only find the end of such a file by searching for a signature.
+            _check_agreement(not _SIGNATURE.search(tail + data))
+            tail = data[-3:]
+        yield data
+    if (checksum, size) != (member.checksum, member.size):
+        raise UnreadableArtifactError("the archive is corrupt")
+
+
+def _charge_budget(chunks: Iterator[bytes], collector: FileCollector) -> Iterator[bytes]:
+    for data in chunks:
+        collector.budget.spend(len(data))
+        yield data
+
+
+def _find_directory(descriptor: int, size: int) -> _Directory:
+    """Return the one central directory that all end records describe."""
+    end = find_end(descriptor, size)
+    if end < 0:
+        raise UnreadableArtifactError("the archive is truncated")
+    record = pread(descriptor, size - end, end)
+    _, *values, comment_length = _END.unpack_from(record)
+    if len(record) != _END.size + comment_length or _SIGNATURE.search(record, _END.size):
+        raise AmbiguousArchiveError("there is extra data after the end of the archive")
+    locator = pread(descriptor, _LOCATOR_64.size, max(0, end - _LOCATOR_64.size))
+    if locator.startswith(b"PK\6\7"):
+        # Python follows a locator whenever there is one, and other readers only if a value has overflowed.
+        end -= _LOCATOR_64.size + _END_64.size
+        _check_agreement(end >= 0 and _LOCATOR_64.unpack(locator)[1:] == (0, end, 1))
+        signature, length, _, _, *wide_values = _END_64.unpack(pread(descriptor, _END_64.size, end))
+        _check_agreement((signature, length) == (b"PK\6\6", _END_64.size - 12))
+        overflows = (_MAX_16,) * 4 + (_MAX_32,) * 2
+        for value, wide, overflow in zip(values, wide_values, overflows, strict=True):
+            _check_agreement(value in (wide, overflow))
+        values = wide_values
+    disk, directory_disk, count_on_disk, count, length, start = values
+    origin = end - start - length
+    _check_agreement((disk, directory_disk, count_on_disk) == (0, 0, count) and origin >= 0)
+    _check_agreement(not origin or pread(descriptor, 4, start) != b"PK\1\2")
+    return _Directory(start=origin + start, length=length, count=count, origin=origin)
+
+
+def _list_members(descriptor: int, directory: _Directory) -> Iterator[ZipMember]:
+    if directory.length > _MAX_LIST_BYTES:
+        raise UnreadableArtifactError("the zip's central directory is too large")
+    listed, at = b"".join(read_part(descriptor, directory.start, directory.length)), 0
+    for _ in range(directory.count):
+        if listed[at : at + 4] != b"PK\1\2" or at + _LISTED.size > len(listed):
+            raise UnreadableArtifactError("the archive is corrupt")
+        fields = _LISTED.unpack_from(listed, at)
+        _, made_by, version, flags, method, _, _, checksum, packed_size, size = fields[:10]
+        name_length, extra_length, comment_length, disk, _, attributes, start = fields[10:]
+        name_end = at + _LISTED.size + name_length
+        raw_name, extra_end = listed[at + _LISTED.size : name_end], name_end + extra_length
+        at = extra_end + comment_length
+        _check_supported(version, flags, method)
+        _check_agreement(not disk and not _SIGNATURE.search(listed, extra_end, at))
+        zip64 = _read_extra_fields(listed[name_end:extra_end], raw_name)
+        size, packed_size, start = _widen((size, packed_size, start), zip64)
+        yield ZipMember(
+            raw_name=raw_name,
+            flags=flags,
+            method=method,
+            checksum=checksum,
+            size=size,
+            packed_size=packed_size,
+            start=directory.origin + start,
+            system=made_by >> 8,
+            attributes=attributes,
+        )
+    _check_agreement(at == len(listed))
+
+
+def _check_supported(version: int, flags: int, method: int) -> None:
+    has_other_flags = flags & ~(_COMPRESSION_LEVEL | _HAS_DESCRIPTOR | _UTF_8)
+    if has_other_flags or method not in (_STORED, _DEFLATED) or version & 0xFF > _MAX_VERSION_NEEDED:
+        raise AmbiguousArchiveError("a file in the archive is encrypted or uses an uncommon zip feature")
+
+
+def _read_extra_fields(extra: bytes, raw_name: bytes) -> bytes | None:
+    """Return the zip64 field if there is one, and reject any field that could change a name or a mode."""
+    zip64, at, end = None, 0, len(extra.rstrip(b"\0"))  # Android's zipalign pads with zeros.
+    while at < end:
+        _check_agreement(at + 4 <= len(extra))
+        kind, length = struct.unpack_from("<2H", extra, at)
+        data, at = extra[at + 4 : at + 4 + length], at + 4 + length
+        _check_agreement(at <= len(extra))
+        if kind == _ZIP_64:
+            _check_agreement(zip64 is None)
+            zip64 = data
+        elif kind == _UNICODE_NAME:
+            if data[5:] != raw_name:  # Python uses this name since version 3.12.
+                raise AmbiguousArchiveError("the archive has two names for one file")
+        elif kind != _PADDING and kind not in _HARMLESS_EXTRA_FIELDS:
+            raise AmbiguousArchiveError(f"the archive has an unknown extra field, {kind:#06x}")
+    return zip64
+
+
+def _widen(values: tuple[int, ...], zip64: bytes | None) -> tuple[int, ...]:
+    """Replace the values that have overflowed with those in the zip64 field."""
+    if zip64 is None:
+        _check_agreement(_MAX_32 not in values)
+        return values
+    wide = [number for (number,) in struct.iter_unpack("<Q", zip64[: len(zip64) // 8 * 8])]
+    if len(wide) == values.count(_MAX_32):
+        return tuple(wide.pop(0) if value == _MAX_32 else value for value in values)
+    # Some writers also repeat values that fit. Some readers then go by position, and others take the next
+    # number for each value that has overflowed.
+    by_position = (*wide, *values[len(wide) :])
+    in_order = iter(wide)
+    sequential = tuple(next(in_order, -1) if value == _MAX_32 else value for value in values)
+    _check_agreement(by_position == sequential)
+    return by_position
+
+
+def _check_local_header(descriptor: int, member: ZipMember) -> tuple[int, int]:
+    """Check that a file's local header and data descriptor agree with the central directory.
+
+    Returns:
+        Where the file's data begins, and where the next local header must begin.
+    """
+    header = pread(descriptor, _LOCAL.size, member.start)
+    _check_agreement(len(header) == _LOCAL.size and header.startswith(b"PK\3\4"))
+    _, version, flags, method, _, _, checksum, packed_size, size, name_length, extra_length = _LOCAL.unpack(
+        header
+    )
+    _check_supported(version, flags, method)
+    rest = pread(descriptor, name_length + extra_length, member.start + _LOCAL.size)
+    _check_agreement((rest[:name_length], method) == (member.raw_name, member.method))
+    relevant_flags = _HAS_DESCRIPTOR | (0 if member.raw_name.isascii() else _UTF_8)
+    _check_agreement(flags & relevant_flags == member.flags & relevant_flags)
+    zip64 = _read_extra_fields(rest[name_length:], member.raw_name)
+    stated = (checksum, *_widen((size, packed_size), zip64))
+    listed = (member.checksum, member.size, member.packed_size)
+    start = member.start + _LOCAL.size + len(rest)
+    end = start + member.packed_size
+    if not flags & _HAS_DESCRIPTOR:
+        _check_agreement(stated == listed)
+        return start, end
+    _check_agreement(all(value in (0, wanted) for value, wanted in zip(stated, listed, strict=True)))
+    is_wide = zip64 is not None or max(member.size, member.packed_size) >= _MAX_32
+    # Java reads a narrow descriptor for any small file.  If the file is empty, the sizes still match, and
+    # Java takes the rest of a wide descriptor for the end of the archive.
+    _check_agreement(member.size or not is_wide)
+    expected = struct.pack(
+        "<4sL2Q" if is_wide else "<4s3L", b"PK\7\10", member.checksum, member.packed_size, member.size
+    )
+    _check_agreement(pread(descriptor, len(expected), end) == expected)
+    return start, end + len(expected)

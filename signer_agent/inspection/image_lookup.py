@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Looks up container images in their registries.
+
+The lookup runs in a child process, so that a registry's untrusted responses are not parsed in the process
+that has unlocked the signing key.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.addon_registry import IMAGE_READERS
+from quorumseal.errors import QuorumsealError, UserFacingError, require
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, read_file, write_file
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.record.finding_types import Finding
+from quorumseal.terminal.untrusted_text import visible
+from signer_agent.inspection.child_process import run_worker
+
+MAX_DESCRIPTION_SECONDS: Final = 20.0
+"""The time limit for looking up all the images together. It is short because a user is waiting."""
+UNAVAILABLE_CODES: Final = frozenset(
+    {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "add_on.failed"}
+)
+
+
+class ImageQuery(JsonObject):
+    """A request to look up one image. ``address`` is an image reference as used with ``docker pull``."""
+
+    address: str
+    name: str | None = None
+    """The image's artifact name in the release request, or None to have the image lookup derive a name."""
+    before: str | None = None
+    """The digest of the image in the previous release, for comparison."""
+    fetch: tuple[str, ...] | None = None
+    """The agent's ``fetch`` setting, which must allow the address. None if the user typed the address."""
+
+
+class ImageQueries(Document):
+    """The request that the child process for image lookups reads from its standard input."""
+
+    TYPE = "https://quorumseal.dev/wanted-images/v1"
+
+    images: tuple[ImageQuery, ...]
+
+
+class ImageLookupFailure(JsonObject):
+    """The error that prevented the child process from looking up a container image."""
+
+    code: str
+    reason: str
+    next_step: str
+
+    @property
+    def is_unavailable(self) -> bool:
+        """Whether the image could not be fetched, for example because it is unknown or the registry is down.
+
+        If this is false, the registry returned an unacceptable image.
+        """
+        return self.code in UNAVAILABLE_CODES
+
+    def explain(self) -> UserFacingError:
+        """Return the failure as an error whose text is escaped, because it may quote the registry."""
+        return UserFacingError(self.code, visible(self.reason), visible(self.next_step))
+
+
+class ImageDescription(JsonObject):
+    """The result of looking up one image. If the lookup failed, ``trouble`` holds the error."""
+
+    artifacts: tuple[Subject, ...] = ()
+    """The image itself, followed by one artifact for each of its platforms."""
+    findings: tuple[Finding, ...] = ()
+    trouble: ImageLookupFailure | None = None
+
+
+class ImageDescriptions(Document):
+    """The response that the image worker writes to its standard output, in the order of the queries."""
+
+    TYPE = "https://quorumseal.dev/image-descriptions/v1"
+
+    images: tuple[ImageDescription, ...]
+
+
+def describe(
+    queries: Sequence[ImageQuery], modules: Sequence[str] = IMAGE_READERS
+) -> tuple[ImageDescription, ...]:
+    """Return one description for each query. A failure is reported in the description instead of raised."""
+    request, seconds = write_file(ImageQueries(images=tuple(queries))), 2 * MAX_DESCRIPTION_SECONDS
+    for module in modules:
+        try:
+            response = run_worker(module, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
+            found = read_file(response, ImageDescriptions).images
+            require(len(found) == len(queries), "format.malformed")
+        except QuorumsealError:
+            continue
+        return found
+    reason = "The add-on that looks up images is missing, failed, or timed out"
+    next_step = "Try again. If the problem persists, reinstall Quorumseal."
+    failure = ImageLookupFailure(code="add_on.failed", reason=reason, next_step=next_step)
+    return (ImageDescription(trouble=failure),) * len(queries)

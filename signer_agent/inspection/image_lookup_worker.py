@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The child process that resolves image tags to digests and describes the images for an agent.
+
+``signer_agent.inspection.image_lookup`` starts this process, writes queries to its standard input, and reads the
+descriptions from its standard output.
+"""
+
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import Final
+
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import Image
+from quorumseal.errors import FormatError
+from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.oci.image import describe_image, inspect_image, requested_image
+from quorumseal.oci.reference import ImageReference, read_reference
+from quorumseal.oci.registry import Allowlist, Repository
+from quorumseal.proofs.strict_json.values import check_artifact_name
+from quorumseal.record.finding_types import MAX_QUOTES, Finding, arrange_findings
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.image_lookup import (
+    MAX_DESCRIPTION_SECONDS,
+    ImageDescription,
+    ImageDescriptions,
+    ImageLookupFailure,
+    ImageQueries,
+    ImageQuery,
+)
+
+_MAX_SECONDS_PER_IMAGE: Final = 10.0
+_MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
+
+
+def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
+    """Yield a description of each queried image, or the reason why the lookup failed.
+
+    By default, an image is named after its repository path. If two images have the same path, their names
+    also include the registry.
+    """
+    end, paths = time.monotonic() + MAX_DESCRIPTION_SECONDS, Counter[str]()
+    for image_query in queries:
+        with suppress(ImageError):
+            paths[read_reference(image_query.address).repository] += 1
+    for query in queries:
+        try:
+            reference = read_reference(query.address)
+            name = reference.full_path if paths[reference.repository] > 1 else reference.repository
+            seconds = min(max(end - time.monotonic(), 0), _MAX_SECONDS_PER_IMAGE)
+            allowlist = None if query.fetch is None else Allowlist(prefixes=query.fetch)
+            yield _describe(reference, allowlist, query.name or name, query.before, seconds)
+        except ImageError as error:
+            failure = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
+            yield ImageDescription(trouble=failure)
+
+
+def _describe(
+    reference: ImageReference, allowlist: Allowlist | None, name: str, before: str | None, seconds: float
+) -> ImageDescription:
+    repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
+    image = inspect_image(repository, reference.tag_or_digest)
+    artifacts = requested_image(reference, image, name).subjects
+    try:
+        for subject in artifacts:
+            check_artifact_name(subject.name).encode()
+    except (FormatError, UnicodeError):
+        raise ImageError("image.malformed", "the image has a platform with an invalid name") from None
+    if before and before != image.digest:
+        with suppress(ImageError):  # If the old image was deleted, the new image is described in full.
+            earlier = inspect_image(repository, before)
+    return ImageDescription(artifacts=artifacts, findings=arrange_findings(_findings(name, image, earlier)))
+
+
+def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Finding]:
+    for heading, lines in describe_image(image, earlier):
+        if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
+            lines[-more:] = [f"and {more} more"]
+        for start in range(0, len(lines) or 1, MAX_QUOTES):
+            summary = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
+            quotes = tuple(lines[start : start + MAX_QUOTES])
+            yield Finding(code="image", mark=Severity.FACT, says=summary, quotes=quotes)
+
+
+def main() -> None:
+    """Read image queries from standard input, and write their descriptions to standard output."""
+    queries = read_file(sys.stdin.buffer.read(), ImageQueries)
+    sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(queries.images)))))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The entry point of the child process that inspects a release during a review.
+
+The process reads an ``InspectionInput`` from standard input and writes an ``InspectionResult`` to standard
+output, both as JSON.
+"""
+
+import gc
+import json
+import os
+import sys
+import time
+
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.record.finding_types import Finding, arrange_findings
+from signer_agent.inspection.contents.release_comparison import compare_release
+from signer_agent.inspection.evidence.evaluation import EvidenceEvaluation, evaluate_evidence
+from signer_agent.inspection.findings import critical, merge_findings
+from signer_agent.inspection.inspector_runner import MAX_INSPECTION_SECONDS, InspectionInput, InspectionResult
+from signer_agent.inspection.sandbox import list_sandbox_findings
+
+
+def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> InspectionResult:
+    """Evaluate the evidence and compare the artifacts with the previous release, within ``seconds``.
+
+    An unexpected exception becomes a critical finding, so that a crash cannot make a release look harmless.
+    """
+    started = time.monotonic()
+    evaluation, findings = EvidenceEvaluation(), list[Finding]()
+    try:
+        findings += list_sandbox_findings()
+        evaluation = evaluate_evidence(inputs, until=started + seconds / 2)
+        findings += evaluation.findings
+        findings.extend(compare_release(inputs, evaluation.packages_with_scripts, until=started + seconds))
+    except Exception as error:  # A malicious release may cause errors that we did not anticipate.
+        findings.append(critical("not-compared", "Inspection failed with an error", [type(error).__name__]))
+    arranged = arrange_findings(merge_findings(findings))
+    return InspectionResult(findings=arranged, checks=evaluation.passed, failed=evaluation.failed)
+
+
+def main() -> None:
+    """Run one inspection and exit."""
+    gc.disable()  # The collector would repeatedly scan millions of objects that have no reference cycles.
+    inputs = InspectionInput.read(FieldReader(json.load(sys.stdin.buffer)))
+    sys.stdout.buffer.write(canonical_json(examine(inputs).to_json()))
+    sys.stdout.buffer.flush()
+    os._exit(0)  # A normal exit frees every object, which would take as long as the inspection.
+
+
+if __name__ == "__main__":
+    main()

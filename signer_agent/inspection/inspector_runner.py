@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the inspectors, which examine a release's artifacts and evidence and report findings.
+
+Each inspector runs in a child process, so that untrusted files are not parsed in the process that has
+unlocked the signing key.
+"""
+
+import hashlib
+import json
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Final
+
+from quorumseal.addon_registry import INSPECTED_CHECKS, INSPECTORS
+from quorumseal.errors import QuorumsealError
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.objects import JsonObject, Name
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
+from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.child_process import run_worker
+
+MAX_INSPECTION_SECONDS: Final = 120.0
+MAX_INSPECTION_BYTES: Final = MAX_FINDINGS_BYTES
+INSPECTOR_FAILED: Final = "inspector-failed"
+
+
+class LocalFile(JsonObject):
+    """An artifact or an evidence file, with the name and the hash that the request gives it."""
+
+    name: str
+    sha256: str
+    path: str | None = None
+    """The path of a private local copy that matches the hash, or None if there is no such copy."""
+    uri: str | None = None
+    """The location in a registry, if the artifact is a container image."""
+
+    @property
+    def key(self) -> str:
+        """The file's key in the inspectors' cache.
+
+        The key includes the file's name, because the name affects how the file is parsed.
+        """
+        return hashlib.sha256(f"{self.sha256} {self.name}".encode()).hexdigest()
+
+
+class Baseline(JsonObject):
+    """The release to compare with, which is the latest fully approved release that is still valid."""
+
+    version: str
+    asked_at: datetime
+    artifacts: tuple[LocalFile, ...]
+    evidence: tuple[LocalFile, ...] = ()
+
+
+class JobSource(JsonObject):
+    """The source code for which a CI job ran, according to the job's verified token."""
+
+    repository: str
+    """The repository with its host, such as ``github.com/acme/widget``."""
+    commit: str
+
+
+class InspectionInput(JsonObject):
+    """The request that an inspector reads from its standard input."""
+
+    product: Name
+    version: str
+    requester: str
+    at: datetime
+    artifacts: tuple[LocalFile, ...]
+    evidence: tuple[LocalFile, ...] = ()
+    checks: frozenset[Name] = frozenset()
+    """The checks that the policy's rule requires of any role, including checks that the request waives."""
+    source: str | None = None
+    """The product's source repository according to the policy."""
+    job: JobSource | None = None
+    """Set if a CI job made the request. Provenance must then name the same repository and commit."""
+    baseline: Baseline | None = None
+    """If there is no baseline, all contents are treated as new."""
+    is_first: bool = False
+    """Whether this is the product's first release. A later release can also lack a baseline."""
+    locations: tuple[str, ...] = ()
+    """The locations of the product's targets in the policy, such as ``npm:widget``, without registry URLs."""
+    memory: str | None = None
+    """The inspectors' cache directory. The agent does not search for a baseline artifact that is cached."""
+    fetch: tuple[str, ...] = ()
+    """The prefixes of the addresses that an inspector may contact, as in the agent's ``fetch`` setting."""
+
+
+class InspectionResult(JsonObject):
+    """The response that an inspector writes to its standard output."""
+
+    findings: tuple[Finding, ...] = ()
+    checks: frozenset[Name] = frozenset()
+    """The checks that passed."""
+    failed: frozenset[Name] = frozenset()
+    """The checks that the inspector decides and that failed. A signer cannot override them with --check."""
+
+    @classmethod
+    def unanswered(cls, says: str) -> "InspectionResult":
+        """Return the result for an inspector that did not respond: a critical finding and failed checks.
+
+        This is the worst result that the inspector could have returned, so an attacker gains nothing by
+        crafting a file that crashes or stalls the inspector.
+        """
+        finding = Finding(code=INSPECTOR_FAILED, mark=Severity.CRITICAL, says=says)
+        return cls(findings=(finding,), failed=INSPECTED_CHECKS)
+
+
+def inspect(
+    inputs: InspectionInput,
+    modules: Sequence[str] = INSPECTORS,
+    *,
+    max_seconds: float = MAX_INSPECTION_SECONDS,
+) -> InspectionResult:
+    """Run every inspector, allowing each one ``max_seconds``, and return their combined results."""
+    results = [_run_inspector(module, inputs, max_seconds) for module in modules]
+    return InspectionResult(
+        findings=tuple(finding for result in results for finding in result.findings),
+        checks=frozenset(check for result in results for check in result.checks),
+        failed=frozenset(check for result in results for check in result.failed),
+    )
+
+
+def _run_inspector(module: str, inputs: InspectionInput, max_seconds: float) -> InspectionResult:
+    request = json.dumps(inputs.to_json()).encode()
+    try:
+        response = run_worker(module, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
+        return InspectionResult.read(FieldReader(read_json(response, max_bytes=MAX_INSPECTION_BYTES)))
+    except QuorumsealError:
+        message = f"The files and evidence were not inspected because {module} failed or timed out"
+        return InspectionResult.unanswered(f"{message}. Try again, or reinstall Quorumseal")

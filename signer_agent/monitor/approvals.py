@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads from the log which bytes a quorum approved for each location."""
+
+from collections.abc import Iterator, Mapping
+from datetime import datetime
+from itertools import chain
+from typing import Final
+
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.entries import Revocation
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.replay.log_state import LogState, revocations_of
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.receipts import MAX_REQUEST_AGE
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.statements.policy_settings import Target
+
+_VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL)
+
+
+class Release(Frozen, kw_only=False):
+    """An approved request, and the artifacts that it has for one target."""
+
+    target: Target
+    ceremony: CeremonyState
+    validity: Validity
+    state: LogState
+    artifacts: Mapping[str, frozenset[str]]
+    """The file names, without directories, that the target's patterns select, by SHA-256."""
+
+    @property
+    def version(self) -> str:
+        return self.ceremony.request.version
+
+    @property
+    def is_valid(self) -> bool:
+        return self.validity in _VALID
+
+    @property
+    def approved_at(self) -> datetime:
+        return self.ceremony.chain[-1].entry.at
+
+    def note(self, *, is_platform_signed: bool) -> str:
+        """Return the ``Item.note`` for a file that was verified for this release.
+
+        Only a release key vouches for a platform-signed file, so the note expires when that key is replaced.
+        """
+        keys = self.state.policy.release_keys if is_platform_signed else ()
+        own_keys = (listed.key.id for listed in keys if self.target.product in listed.products)
+        return " ".join((self.ceremony.request.digest, *own_keys))
+
+
+class ReleaseReader:
+    """Lists the releases for a target, and avoids reloading the ceremonies that cannot have changed."""
+
+    def __init__(self) -> None:
+        self._loaded: dict[str, tuple[int, CeremonyState]] = {}
+
+    def releases_for(
+        self, target: Target, state: LogState, history: LogHistory, *, at: datetime
+    ) -> Iterator[Release]:
+        """Yield a target's releases, oldest first, including the ones that are no longer valid."""
+        for commit in history.find(index_keys.released(target.product)):
+            digest = commit.entry.ceremony or ""
+            size, ceremony = self._loaded.get(digest, (0, None))
+            is_settled = ceremony and ceremony.is_witnessed and commit.entry.at < at - MAX_REQUEST_AGE
+            # All positions change when the agent reads the earlier logs, and validity depends on positions.
+            is_moved = ceremony and ceremony.chain[-1].position != commit.position
+            if ceremony is None or is_moved or not (size == state.size or is_settled):
+                self._loaded[digest] = state.size, (ceremony := load_ceremony(history, digest))
+            validity = validity_of(ceremony, state, history, at=at).condition
+            # A release that a new log dropped is history, which only shipped.txt can acknowledge.
+            is_excluded = ceremony.request.action.is_temporary and not target.break_glass
+            if validity is Validity.UNLISTED or is_excluded:
+                continue
+            artifacts: dict[str, frozenset[str]] = {}
+            for artifact in chain.from_iterable(target.matches(ceremony.request).values()):
+                sha256 = artifact.digest.sha256.hex()
+                artifacts[sha256] = artifacts.get(sha256, frozenset()) | {artifact.name.rpartition("/")[2]}
+            yield Release(target, ceremony, validity, state, artifacts)
+
+
+def active_revocations(
+    target: Target, state: LogState, history: LogHistory, *, at: datetime
+) -> list[Revocation]:
+    """Return the revocations and holds that are in effect for a target's product."""
+    revocations = (outcome.revocation for outcome in revocations_of(state, history, target.product))
+    return [revocation for revocation in revocations if revocation and revocation.is_active_at(at)]

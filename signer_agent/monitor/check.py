@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs one check of all locations, either alone or for an organization."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from quorumseal.addon_api.host_interfaces import AgentHost
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.entries import Revocation
+from quorumseal.policy.shipped_list import ShippedList
+from quorumseal.record.severity import Severity
+from signer_agent.monitor.advice import advise
+from signer_agent.monitor.approvals import Release, ReleaseReader, active_revocations
+from signer_agent.monitor.downloads import hash_items, verify_companions
+from signer_agent.monitor.fetcher import Fetcher
+from signer_agent.monitor.findings import (
+    NOT_APPROVED,
+    Finding,
+    Judge,
+    Row,
+    Status,
+    cannot_tell,
+    delivery_warnings,
+    exposed_versions,
+    find_problem,
+    subject_of,
+)
+from signer_agent.monitor.items import Listing, Location
+from signer_agent.monitor.ledger import Ledger, merge
+from signer_agent.monitor.organization import (
+    MAX_COORDINATOR_SECONDS,
+    NO_SHIPPED_LIST,
+    load_shipped,
+    log_findings,
+    monitored_targets,
+    sync_finding,
+)
+from signer_agent.monitor.readers import MAX_ITEMS, describe_error, read_location
+from signer_agent.monitor.settings import read_monitor_settings
+
+_MAX_THREADS: Final = 64
+
+
+class Report(Frozen, kw_only=True):
+    """The result of one check."""
+
+    locations: Sequence[str]
+    rows: Sequence[Row]
+    findings: Sequence[Finding]
+    """The findings, most severe first."""
+    shipped: ShippedList | None
+    """The list of acknowledged items, or None if it is unavailable."""
+
+    def having(self, severity: Severity) -> list[Finding]:
+        """Return the findings of one severity."""
+        return [finding for finding in self.findings if finding.severity is severity]
+
+
+class Monitor:
+    """Checks locations, and records what they serve in a ledger."""
+
+    def __init__(self, fetcher: Fetcher, ledger: Ledger) -> None:
+        self.ledger, self._fetcher, self._releases = ledger, fetcher, ReleaseReader()
+
+    def check_alone(self, locations: Collection[str], shipped: ShippedList) -> Report:
+        """Compare locations with a list of acknowledged items, without any approvals."""
+        judges = [Judge(Location.parse(text), (), (), shipped) for text in sorted(locations)]
+        return self._report(judges, self._read(locations), [], shipped)
+
+    def check(self, host: AgentHost) -> Report:
+        """Compare the locations in the policy with the approvals in the log."""
+        listings: dict[str, Listing] = {}
+        host.read_all_logs()  # A registry keeps old versions, which would otherwise look unapproved.
+        # The log is read after the locations, so that a new approval causes no false finding.
+        while True:
+            listings |= self._read(monitored_targets(host.stored_log()[0]).keys() - listings.keys())
+            sync_error = host.sync_if_possible(seconds=MAX_COORDINATOR_SECONDS)
+            state, history = host.stored_log()
+            if (targets := monitored_targets(state)).keys() <= listings.keys():
+                break
+        at, shipped = datetime.now(UTC), load_shipped(host, state)
+        findings = list(log_findings(state, at=at))
+        findings += [sync_finding(sync_error, state)] if sync_error else []
+        findings += [NO_SHIPPED_LIST] if shipped is None else []
+        judges = []
+        for text, own in targets.items():
+            releases, revocations = list[Release](), list[Revocation]()
+            for target in own:
+                releases += self._releases.releases_for(target, state, history, at=at)
+                revocations += active_revocations(target, state, history, at=at)
+            is_by_tag = all(target.tags_start_requests for target in own)
+            judges.append(Judge(Location.parse(text), releases, revocations, shipped or {}, is_by_tag))
+        return self._report(judges, listings, findings, shipped)
+
+    def _read(self, locations: Collection[str]) -> dict[str, Listing]:
+        with ThreadPoolExecutor(_MAX_THREADS) as pool:
+            return dict(zip(locations, pool.map(self._read_one, map(Location.parse, locations)), strict=True))
+
+    def _read_one(self, location: Location) -> Listing:
+        known = self.ledger.load_sightings(location.text).values() if location.kind == "oci" else ()
+        oldest_first = sorted(known, key=lambda seen: seen.since)
+        return read_location(location, self._fetcher, [seen.item.name for seen in oldest_first])
+
+    def _report(
+        self,
+        judges: list[Judge],
+        listings: dict[str, Listing],
+        findings: list[Finding],
+        shipped: ShippedList | None,
+    ) -> Report:
+        rows, locations = list[Row](), [judge.location.text for judge in judges]
+        with ThreadPoolExecutor(_MAX_THREADS) as pool:
+            checks = [pool.submit(self._check_location, own, listings[own.location.text]) for own in judges]
+        for judge, check in zip(judges, checks, strict=True):
+            try:
+                own_rows, own_findings = check.result()
+            except Exception as error:  # One location's failure must not hide the others' findings.
+                own_rows, own_findings = [], [_unreadable(judge.location, describe_error(error))]
+            rows += own_rows
+            findings += own_findings
+        findings = sorted(dict.fromkeys(findings), key=lambda found: (found.severity.rank, found.is_removed))
+        return Report(locations=locations, rows=rows, findings=findings, shipped=shipped)
+
+    def _check_location(self, judge: Judge, listing: Listing) -> tuple[list[Row], list[Finding]]:
+        """Add a listing to the earlier sightings, download what is needed, judge each item, and save it."""
+        location, at = judge.location, datetime.now(UTC)
+        known = self.ledger.load_sightings(location.text)
+        sightings = merge(known, judge.without_ordinary_branches(listing, known), at=at)
+        failures = list(hash_items(self._fetcher, judge, sightings))
+        failures += verify_companions(self._fetcher, judge, sightings) if location.kind == "github" else ()
+        rows = [row for row in judge.judge_all(sightings) if row.status is not Status.IGNORED]
+        storable = (row.seen for row in rows if len(known) <= MAX_ITEMS or row.seen.item.key in known)
+        self.ledger.save_sightings(location.text, (own for own in storable if known.get(own.item.key) != own))
+
+        errors = [listing.error] if listing.error else []
+        errors += [f"a download failed: {describe_error(failures[0])}"] if failures else []
+        findings = [_unreadable(location, error) for error in errors]
+        if len(sightings) > MAX_ITEMS:
+            findings.append(Finding(Severity.CRITICAL, f"{location} has had more than {MAX_ITEMS:,} items."))
+        findings += _item_findings(judge, rows)
+        warnings = () if errors else delivery_warnings(judge, rows, at=at)
+        return rows, findings + [Finding(Severity.WARNING, text) for text in warnings]
+
+
+def _unreadable(location: Location, error: str) -> Finding:
+    return cannot_tell(f"Cannot tell what {location} serves: {error}.")
+
+
+def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
+    by_name = defaultdict[str, list[Row]](list)
+    for row in (row for row in rows if row.is_acceptable or row.is_held):
+        by_name[row.seen.item.name].append(row)
+    served = {row.seen.item.name for row in rows if row.seen.is_served}
+    for row in exposed_versions(rows) if judge.location.kind == "npm" else ():
+        text = f"{row.reason}, and npm can still select it, because the good versions near it are withdrawn."
+        advice = "Have the registry remove it, undo the other deprecation, or publish a patch release."
+        message = f"{subject_of(row, for_message=True)} {text}"
+        yield Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)
+    # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
+    for row in sorted(rows, key=lambda row: row.reason != NOT_APPROVED)[::-1]:
+        if problem := find_problem(row, same_name := by_name[row.seen.item.name], served):
+            severity, predicate = problem
+            advice, commands = advise(row, judge, same_name) if severity is Severity.CRITICAL else ("", ())
+            yield Finding(
+                severity,
+                f"{subject_of(row)} {predicate}",
+                message=f"{subject_of(row, for_message=True)} {predicate}",
+                key=row.seen.item.fingerprint,
+                is_removed=not row.seen.is_served,
+                advice=advice,
+                commands=commands,
+            )
+
+
+def open_monitor(host: AgentHost, token_files: Mapping[str, Path]) -> Monitor:
+    """Create the monitor for an agent, with its settings and any additional token files."""
+    fetcher = Fetcher(host.fetch_prefixes, {**read_monitor_settings(host).token_files, **token_files})
+    return Monitor(fetcher, Ledger(host.directory / "monitor.sqlite"))

@@ -1,0 +1,361 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides whether each item at a location is approved. This module uses no network and no files.
+
+An item is approved if its bytes belong to a valid release and its name fits that release. Nothing else can
+approve it. In particular, receipts can only add warnings, because an intruder on a publisher can sign them.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from enum import StrEnum
+from itertools import accumulate
+from typing import Final
+
+from quorumseal.frozen import Frozen, Hidden, replace
+from quorumseal.kernel.entries import Revocation
+from quorumseal.oci.reference import tag_fits
+from quorumseal.policy.shipped_list import Label, ShippedList
+from quorumseal.record.severity import Severity
+from quorumseal.replay.receipts import published_targets
+from quorumseal.rules.release_validity import Validity
+from quorumseal.statements.notes import DeliveryOutcome, Receipt
+from quorumseal.statements.policy_settings import settings_of
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from signer_agent.monitor.approvals import Release
+from signer_agent.monitor.items import NOT_UNPACKED, Item, Listing, Location
+from signer_agent.monitor.ledger import Sighting, Sightings
+from signer_agent.monitor.npm import REMOVED
+
+MAX_DELIVERY_DELAY: Final = timedelta(hours=1)
+NOT_APPROVED: Final = "was not approved"
+_MAX_TAG_CHARS: Final = 300
+_PLAIN_NAME: Final = re.compile(r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz|\.crate)?")
+_CLOCK_TOLERANCE: Final = timedelta(seconds=1)
+_INVALID: Final = {
+    Validity.REVOKED: "was revoked",
+    Validity.HELD: "is on hold",
+    Validity.LAPSED: "is an expired break-glass release",
+    Validity.REVOKED_KEY: "depends on a revoked key",
+    Validity.UNWITNESSED: "was never witnessed",
+}
+
+
+class Status(StrEnum):
+    """What the monitor concludes about an item."""
+
+    APPROVED = "approved"
+    KEPT = "kept"
+    UNAPPROVED = "unapproved"
+    INVALID = "invalid"
+    """The item belongs to a release that is no longer valid, or is listed as ``bad``."""
+    UNKNOWN = "unknown"
+    """The item has an approved version, but could not be downloaded."""
+    IGNORED = "ignored"
+
+
+class Row(Frozen, kw_only=False):
+    """An item and the conclusion about it, which is one row of the auditor's table."""
+
+    location: Location
+    seen: Sighting
+    status: Status
+    release: Release | None = None
+    reason: str = ""
+    is_late: bool = False
+    """Whether the item was served before its first approval, allowing for clock differences."""
+
+    @property
+    def is_acceptable(self) -> bool:
+        return self.status in (Status.APPROVED, Status.KEPT)
+
+    @property
+    def is_held(self) -> bool:
+        return self.release is not None and self.release.validity is Validity.HELD
+
+
+class Finding(Frozen, kw_only=False):
+    """Something that people must know. The severity is critical, warning, or unknown ("cannot tell")."""
+
+    severity: Severity
+    text: str
+    message: Hidden[str] = ""
+    """The text for notifications, if it has to differ."""
+    key: Hidden[str] = ""
+    """Distinguishes findings that have the same text, so that each of them is announced."""
+    is_removed: Hidden[bool] = False
+    """Whether the item is no longer served. Such findings come last, because the others are more urgent."""
+    advice: str = ""
+    commands: tuple[str, ...] = ()
+
+
+def cannot_tell(text: str) -> Finding:
+    """Return a finding that makes the check incomplete."""
+    return Finding(Severity.UNKNOWN, text)
+
+
+class Judge:
+    """Applies the rules to the items of one location."""
+
+    def __init__(
+        self,
+        location: Location,
+        releases: Sequence[Release],
+        revocations: Sequence[Revocation],
+        shipped: ShippedList,
+        tags_start_requests: bool = False,
+    ) -> None:
+        self.location, self._shipped, self._tags_start_requests = location, shipped, tags_start_requests
+        self.releases = sorted(releases, key=lambda release: version_numbers(release.version))
+        self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
+        self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
+        self._listed_names, self._kept_names = set[str](), set[str]()
+        self._bad_names = defaultdict[str, list[str]](list)
+        for (listed, name, fingerprint), label in shipped.items():
+            if listed == location.text:
+                self._listed_names.add(name)
+                if label is Label.KEPT:
+                    self._kept_names.add(name)
+                else:
+                    self._bad_names[fingerprint].append(name)
+        self._by_hash = defaultdict[str, list[Release]](list)
+        self._by_version = defaultdict[str, list[Release]](list)
+        self._by_prefix = defaultdict[str, list[Release]](list)
+        for release in self.releases:
+            self._by_version[release.version].append(release)
+            version = release.version.removeprefix("v")
+            for own in {version, version.replace("+", "_")}:
+                for prefix in (f"{own}-", *accumulate(own.split("."), "{}.{}".format)):
+                    self._by_prefix[prefix].append(release)
+            for sha256 in release.artifacts:
+                self._by_hash[sha256].append(release)
+
+    def has_approved(self, sha256: str) -> bool:
+        """Return whether a quorum ever approved these bytes for the location."""
+        return sha256 in self._by_hash
+
+    def releases_named_by(self, item: Item) -> list[Release]:
+        """Return the releases whose version fits an item's version or tag, with the highest version last.
+
+        An index is used, so that a flood of tags does not cost one comparison for each tag and release.
+        """
+        if self.location.kind == "npm":
+            return self._by_version.get(item.version, [])
+        if not re.search(r"\d", item.version):
+            return self.releases if item.version else []
+        tag = item.version.removeprefix("v")[:_MAX_TAG_CHARS]
+        prefixes = (tag, *(tag[: dash.end()] for dash in re.finditer("-", tag)))
+        return next((self._by_prefix[prefix] for prefix in prefixes if prefix in self._by_prefix), [])
+
+    def without_ordinary_branches(self, listing: Listing, known: Sightings) -> Listing:
+        """Drop the Git branches that cannot pass as a tag.
+
+        A reference such as ``acme/widget@v1`` accepts a branch as well as a tag. An attacker could therefore
+        delete a tag and push a branch with its name, so former good tags count too.
+        """
+        tags = self._kept_names | {item.name for item in listing.items}
+        tags |= {seen.item.name for seen in known.values() if self.has_approved(seen.item.sha256)}
+        tags |= {f"{prefix}{version}" for version in self._by_version for prefix in ("", "v")}
+        items = (
+            item
+            for item in listing.items
+            if item.tag in tags
+            or re.fullmatch(r"v?\d+(\.\d+)*", item.tag)
+            or not item.name.startswith("branch ")
+        )
+        return replace(listing, items=tuple(items))
+
+    def _is_bound(self, item: Item, release: Release) -> bool:
+        has_name = item.file_name in release.artifacts[item.sha256]
+        if self.location.kind == "npm":
+            return item.version == release.version
+        if self.location.kind in ("pypi", "crates"):
+            return has_name
+        fits = tag_fits(item.version, release.version, allow_variant=True)
+        return fits and (has_name or self.location.kind != "github")
+
+    def _is_bad_under_another_name(self, item: Item, bound: Sequence[Release]) -> bool:
+        """Return whether the same version is listed as bad, so that an attacker cannot just tag it again.
+
+        A name that did not fit the release condemns only itself, because an attacker can tag good bytes.
+        """
+        for name in self._bad_names.get(item.fingerprint, ()):
+            tag = name.rpartition("/")[0] if self.location.kind == "github" else name
+            listed = replace(item, name=name, version=tag)
+            is_fitting = re.search(r"\d", tag) and any(
+                self._is_bound(listed, own) for own in bound if item.sha256 in own.artifacts
+            )
+            if is_fitting or name == item.version:
+                return True
+        return False
+
+    def _judge(self, seen: Sighting, *, was_approved: bool) -> Row:
+        """Return the conclusion about an item. ``was_approved`` refers to earlier items of this name."""
+        item = seen.item
+        label = self._shipped.get((self.location.text, *item.key))
+        same_bytes = self._by_hash.get(item.sha256, [])
+        bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
+        if item.note:
+            bound += [
+                release
+                for release in self.releases
+                if release.note(is_platform_signed=item.is_platform_signed) == item.note
+            ]
+
+        def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
+            is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
+            return Row(self.location, seen, status, release, reason, is_late)
+
+        if label is Label.BAD or self._is_bad_under_another_name(item, bound):
+            return row(Status.INVALID, reason="is listed as bad")
+        if item.is_platform_signed and item.sha256 in self._revoked_hashes:
+            return row(Status.INVALID, reason="was revoked or is on hold")
+        if valid := next((release for release in bound if release.is_valid), None):
+            return row(Status.APPROVED, valid, "reported by the release key" * item.is_platform_signed)
+        if bound:
+            return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
+        if label is Label.KEPT:
+            is_revoked = item.sha256 in self._revoked_hashes or version_of(item) in self._revoked_versions
+            return row(Status.INVALID, reason="was revoked or is on hold") if is_revoked else row(Status.KEPT)
+        if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
+            return row(Status.UNKNOWN)
+        unchecked = [own for own in same_bytes if item.problem == NOT_UNPACKED and self._is_bound(item, own)]
+        if seen.is_served and unchecked and self.location.kind == "crates":
+            if any(release.is_valid for release in unchecked):
+                return row(Status.UNKNOWN)
+            # A registry must not be able to hide a revoked crate by refusing the monitor's download.
+            return row(Status.INVALID, unchecked[-1], _INVALID[unchecked[-1].validity])
+        is_new_name = not was_approved and item.name not in self._listed_names
+        is_new_tag = is_new_name and item.name == item.tag
+        if self._tags_start_requests and is_new_tag and not self.releases_named_by(item):
+            return row(Status.IGNORED)
+        if same_bytes:
+            problem = item.problem or f"its name does not fit {same_bytes[0].ceremony.release}"
+            reason = f"has approved bytes, but {problem}"
+        elif is_new_name:
+            reason = f"is unreadable: {item.problem}" if item.problem and not item.sha256 else NOT_APPROVED
+        else:
+            reason = "was moved to unapproved content" if item.tag else "was replaced with unapproved content"
+        return row(Status.UNAPPROVED, reason=reason)
+
+    def judge_all(self, sightings: Sightings) -> list[Row]:
+        """Return the rows for all items, in the order in which the monitor first saw them."""
+        rows, good_names = [], set[str]()
+        for seen in sorted(sightings.values(), key=lambda seen: (seen.since, seen.item.name)):
+            rows.append(row := self._judge(seen, was_approved=seen.item.name in good_names))
+            good_names |= {seen.item.name} if row.release else set()
+        return rows
+
+
+def version_of(item: Item) -> str:
+    """Return the version that an item's tag or file name states, without a leading ``v``."""
+    found = re.search(r"-(\d[^-]*)(-.*\.whl|\.tar\.gz|\.zip|\.crate)$", item.name)
+    return (item.version or (found[1] if found else "")).removeprefix("v")
+
+
+def subject_of(row: Row, *, for_message: bool = False) -> str:
+    """Return the words that start a sentence about an item, with its untrusted name quoted.
+
+    A notification omits a name that could contain a sentence or a link, to prevent phishing.
+    """
+    item = row.seen.item
+    name = item.tag if 0 < len(item.tag) <= len(item.name) else item.name  # A long name has been shortened.
+    if for_message and not _PLAIN_NAME.fullmatch(name):
+        return f"An item at {row.location}"
+    if item.name.startswith("branch "):
+        kind = "branch"
+    else:
+        kind = "tag" if item.tag else "version" if item.name == item.version else "file"
+    return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
+
+
+def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[Severity, str] | None:
+    """Return the severity and the end of a sentence about an item.
+
+    ``same_name`` has the acceptable and held rows with this name, and ``served`` has all served names.
+    """
+    seen, item = row.seen, row.seen.item
+    is_available = seen.is_served and not item.is_withdrawn
+    if row.status is Status.UNAPPROVED:
+        if item.fingerprint == REMOVED:
+            return Severity.CRITICAL, "was published and removed before it could be checked."
+        return (
+            Severity.CRITICAL,
+            f"{row.reason}.{'' if seen.is_served else ' That content is no longer served.'}",
+        )
+    # Nobody can install a revoked release's bundle or signatures, so they may stay as a record.
+    is_record = row.release and item.note and not item.is_platform_signed
+    if row.status is Status.INVALID and is_available and not is_record:
+        return Severity.CRITICAL, f"{row.reason}, but is still served."
+    if not row.is_acceptable:
+        return None
+    # A hold does not excuse a rollback, because one stolen laptop may be enough to put a release on hold.
+    if item.tag and seen.is_served and (newer := [other for other in same_name if _is_newer(other, row)]):
+        reason = " The later release is on hold, but is not revoked." * all(other.is_held for other in newer)
+        return Severity.CRITICAL, f"was moved back to an earlier release.{reason}"
+    is_replaced = not seen.is_served and item.name in served
+    if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):
+        return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
+    return None
+
+
+def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
+    """Yield the invalid npm versions that a version range would select although they are deprecated.
+
+    A range such as ``^1.0.0`` or ``~1.0.0`` selects its highest version, and avoids a deprecated one only if
+    it has another. An attacker could therefore deprecate or remove the good versions in the range.
+    """
+    ranges = defaultdict[tuple[int, ...], list[Row]](list)
+    for row in rows:
+        if not row.seen.item.tag and "-" not in row.seen.item.version:
+            for length in (1, 2):
+                ranges[tuple(_numbers_of(row)[:length])].append(row)
+    for in_range in ranges.values():
+        served = (row for row in in_range if row.seen.is_served)
+        chosen = max(served, key=lambda row: (not row.seen.item.is_withdrawn, _numbers_of(row)), default=None)
+        had_good = any((row.is_acceptable or row.is_held) and row is not chosen for row in in_range)
+        if had_good and chosen and chosen.status is Status.INVALID and chosen.seen.item.is_withdrawn:
+            yield chosen
+
+
+def _numbers_of(row: Row) -> list[int]:
+    return version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
+
+
+def _is_newer(other: Row, row: Row) -> bool:
+    """Return whether a tag once pointed to something newer than ``row``.
+
+    A newer release was approved later and does not have a lower version number. Requiring both keeps a
+    backport or a ratification from looking like a rollback.
+    """
+    if other.release is None or row.release is None:
+        return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
+    theirs, ours = other.release, row.release
+    is_later = theirs.approved_at > ours.approved_at and theirs.version != ours.version
+    return is_later and version_numbers(theirs.version) >= version_numbers(ours.version)
+
+
+def version_numbers(version: str) -> list[int]:
+    """Return the leading numbers of a version, for sorting."""
+    return [int(number) for number in re.findall(r"\d+", re.split(r"[^\d.]", version.removeprefix("v"))[0])]
+
+
+def delivery_warnings(judge: Judge, rows: Sequence[Row], *, at: datetime) -> Iterator[str]:
+    """Yield a warning for each valid release whose receipts disagree with what the location has served."""
+    served, outcomes = {row.seen.item.sha256 for row in rows}, defaultdict[str, list[Receipt]](list)
+    for release in judge.releases:
+        receipts = release.ceremony.declarations(Receipt)
+        outcomes[release.ceremony.release] += [own for own in receipts if own.target == release.target.name]
+    for release in (release for release in judge.releases if release.is_valid and release.target.publisher):
+        name, found = release.ceremony.release, release.artifacts.keys() & served
+        receipts = outcomes[name]
+        expected = published_targets(settings_of(release.ceremony.policy), release.target.product)
+        has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)
+        if found and not has_started and any(target.name == release.target.name for target in expected):
+            yield f"{name} reached {judge.location} without its publisher. Someone else may have credentials."
+        delivered = [own.signed_at for own in receipts if own.outcome is DeliveryOutcome.DELIVERED]
+        # The manifests of an image's platforms have no tags.
+        is_served = bool(found) if judge.location.kind == "oci" else len(found) == len(release.artifacts)
+        if delivered and not is_served and delivered[-1] + MAX_DELIVERY_DELAY < at:
+            yield f"{name} was delivered over an hour ago, but {judge.location} does not serve all of it."

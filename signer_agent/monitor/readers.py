@@ -1,0 +1,245 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lists the items at a location. A location that cannot be read has an error, and never looks empty."""
+
+import hashlib
+import json
+import os
+import re
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import cache, partial
+from html.parser import HTMLParser
+from typing import Any, Final
+from urllib.parse import quote, unquote, urljoin, urlsplit
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.oci.reference import read_reference
+from quorumseal.oci.registry import MANIFEST_TYPES, Allowlist, Repository
+from quorumseal.system.http_client import HttpRequestError, HttpResponse, HttpUrl
+from signer_agent.monitor.crates import index_directory, read_entry
+from signer_agent.monitor.fetcher import Fetcher
+from signer_agent.monitor.items import CannotTellError, Item, Listing, Location, fingerprint_of
+from signer_agent.monitor.npm import read_packument
+
+MAX_ITEMS: Final = 100_000
+_MAX_NAME_CHARS: Final = 300
+_CONTROL: Final = re.compile(r"[\0-\x1f\x7f\ud800-\udfff]")
+"""Matches what no registry allows in a name. Git allows other control characters, so those are escaped."""
+_DIGEST: Final = re.compile("[0-9a-f]{40,64}")
+_SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
+_GIT_REF: Final = re.compile(
+    r"^(?:0000)?[0-9a-f]{4}([0-9a-f]{40,64}) refs/(tags|heads)/([^\0\n]+)", re.MULTILINE
+)
+_DEFAULT_REGISTRY_COMMANDS: Final = {
+    "npm": (("npm", "config", "get", "registry"), r"^(https?://\S+)"),
+    "pypi": (("pip3", "download", "--help"), r"--index-url[^(]*\(default\s+(https?://[^\s)]+)\)"),
+}
+_Get = Callable[[str, str], HttpResponse]
+
+
+def read_location(location: Location, fetcher: Fetcher, known_tags: Sequence[str] = ()) -> Listing:
+    """List a location's items, and keep the ones that were read before any error.
+
+    An image's ``known_tags`` are read first, in their order, because a flood of tags could use up the time.
+    """
+    items, error = list[Item](), ""
+    try:
+        for item in _read_items(location, fetcher, known_tags):
+            if _CONTROL.search(item.name + item.version) or not _DIGEST.fullmatch(item.fingerprint):
+                error = "it lists an item with control characters in its name, or without a SHA-256 digest"
+                continue
+            items.append(_with_plain_name(item))
+            if len(items) > MAX_ITEMS:  # This is an error, so that the unread items do not count as removed.
+                raise CannotTellError("it lists too many items")
+    except Exception as raised:  # A hostile response can make a parser raise almost any exception.
+        error = describe_error(raised)
+    return Listing(items=tuple(items), error=error or ("" if items else "it lists nothing"))
+
+
+def describe_error(error: Exception) -> str:
+    """Return a clause that says why a request failed, without quoting the server."""
+    if isinstance(error, UserFacingError):
+        return f"{error.reason}. {error.next_step}".removesuffix(".")
+    is_known = isinstance(error, CannotTellError | HttpRequestError)
+    return str(error) if is_known else "the response does not have the expected format"
+
+
+def _with_plain_name(item: Item) -> Item:
+    """Escape and shorten a name so that ``shipped.txt`` can list it. Two names never get the same result."""
+    item = item if item.url.isascii() else replace(item, url=item.url.encode(errors="replace").decode())
+    if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
+        return item
+    prefix = "branch " * item.name.startswith("branch ")
+    return replace(
+        item, name=f"{prefix}{ascii(item.name.removeprefix(prefix))[:100]} {fingerprint_of(item.name)}"
+    )
+
+
+def registry_url(location: Location) -> str:
+    """Return the URL in a location, or else the default of the ecosystem's own client."""
+    url = location.name if location.kind == "git" else location.url or _default_url(location.kind)
+    if not url.startswith(("https://", "http://")) or "@" in urlsplit(url).netloc:
+        raise CannotTellError(f"the registry's URL is not known. Write the location as '{location} URL'")
+    return url.rstrip("/")
+
+
+@cache
+def _default_url(kind: str) -> str:
+    with suppress(KeyError, OSError, subprocess.SubprocessError):
+        command, pattern = _DEFAULT_REGISTRY_COMMANDS[kind]
+        # The client runs in the root directory, so that a project's own settings cannot choose the registry.
+        environment = {**os.environ, "COLUMNS": "1000", "NO_COLOR": "1"}
+        output = subprocess.check_output(  # noqa: S603 - the command is a constant
+            command, text=True, timeout=30, cwd=os.sep, env=environment, stderr=subprocess.DEVNULL
+        )
+        return "".join(re.findall(pattern, output)[:1])
+    return os.environ.get("GITHUB_API_URL", "") if kind == "github" else ""
+
+
+def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
+    if location.kind == "oci":
+        return _read_image_tags(location, fetcher, known_tags)
+    url = registry_url(location)
+    get = partial(fetcher.get_listing, deadline=fetcher.wait_for_turn(urlsplit(url).hostname or ""))
+    return _READERS[location.kind](location.name, url, get)
+
+
+def _read_npm(name: str, url: str, get: _Get) -> Iterator[Item]:
+    # The query parameter bypasses the registry's cache, which would delay a finding by minutes.
+    return read_packument(get(f"{url}/{quote(name, safe='@')}?write=true", "application/json").body, url)
+
+
+class _IndexPage(HTMLParser):
+    """Collects the files on the HTML page of a Python package index (PEP 503)."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.files: list[tuple[str, str, bool]] = []
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        if tag == "a" and (href := dict(attrs).get("href")):
+            link = urlsplit(href)
+            name, sha256 = unquote(link.path.rpartition("/")[2]), link.fragment.removeprefix("sha256=")
+            self.files.append((name, sha256, "data-yanked" in dict(attrs)))
+
+
+def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
+    accept, page = "application/vnd.pypi.simple.v1+json, text/html;q=0.1", _IndexPage()
+    response = get(f"{url}/{re.sub(r'[-_.]+', '-', name).lower()}/", accept)
+    if "json" in response.headers.get("content-type", ""):
+        files = json.loads(response.body)["files"]
+        page.files = [(own["filename"], own["hashes"].get("sha256", ""), own.get("yanked")) for own in files]
+    else:
+        page.feed(response.body.decode(errors="replace"))
+    for file_name, sha256, is_yanked in page.files:
+        yield Item(name=file_name, fingerprint=sha256, sha256=sha256, is_withdrawn=bool(is_yanked))
+
+
+def _read_crates(name: str, url: str, get: _Get) -> Iterator[Item]:
+    lines = get(f"{url}/{index_directory(name.lower())}/{name.lower()}", "*/*").body.splitlines()
+    try:
+        template = json.loads(get(f"{url}/config.json", "*/*").body)["dl"]
+        template += "" if "{" in template else "/{crate}/{version}/download"
+    except Exception:  # A broken configuration must not hide an unapproved version.
+        yield from (read_entry(json.loads(line), url, "") for line in lines)
+        raise
+    yield from (read_entry(json.loads(line), url, template) for line in lines)
+
+
+def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
+    """Read the list that ``git ls-remote`` prints. Running Git itself would bypass the fetcher's defenses."""
+    text = get(f"{url}/info/refs?service=git-upload-pack", "*/*").body.decode(errors="backslashreplace")
+    if not (text.startswith("001e# service=git-upload-pack\n") and text.endswith("0000")):
+        raise CannotTellError("the response is not a list of Git references")
+    # An annotated tag is followed by its commit, which has the same name with a suffix.
+    commits = {(kind, name.removesuffix("^{}")): commit for commit, kind, name in _GIT_REF.findall(text)}
+    # Tags go first, so that a flood of branches cannot push them past the limit on items.
+    for (kind, tag), commit in sorted(commits.items(), key=lambda pair: pair[0][0] != "tags"):
+        sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
+        name = tag if kind == "tags" else f"branch {tag}"
+        yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag)
+
+
+def _read_assets(name: str, url: str, get: _Get) -> Iterator[Item]:
+    pages = [f"{url}/repos/{name}/releases?per_page=100"]
+    while pages:
+        response = get(page := pages.pop(), "application/vnd.github+json")
+        for release in (release for release in json.loads(response.body) if not release["draft"]):
+            # An unfinished upload has no content, and its fingerprint would change when it gets a digest.
+            for asset in (own for own in release["assets"] if own["state"] != "starter" or own.get("digest")):
+                sha256, tag = (asset.get("digest") or "").removeprefix("sha256:"), release["tag_name"]
+                # An asset's content cannot change. Replacing it creates an asset with a new ID.
+                fingerprint, download = sha256 or fingerprint_of(asset["id"]), str(asset["url"])
+                # A file that is too large to be a bundle or a signature is judged by its digest alone.
+                download = "" if sha256 and asset.get("size", 0) > MAX_DOCUMENT_BYTES else download
+                path = f"{tag}/{asset['name']}"
+                yield Item(name=path, fingerprint=fingerprint, sha256=sha256, version=tag, url=download)
+        pages += [urljoin(page, link) for link in _next_links(response)]
+
+
+_READERS: Final = {
+    "npm": _read_npm,
+    "pypi": _read_pypi,
+    "crates": _read_crates,
+    "git": _read_git,
+    "github": _read_assets,
+}
+
+
+def _next_links(response: HttpResponse) -> list[str]:
+    return re.findall(r'<([^<>]+)>; *rel="?next', response.headers.get("link", ""))[:1]
+
+
+class _MonitoredRepository(Repository):
+    """A repository client that lists tags, and obeys ``Retry-After``."""
+
+    def __init__(self, location: Location, fetcher: Fetcher) -> None:
+        reference, self._fetcher = read_reference(location.name), fetcher
+        deadline = fetcher.wait_for_turn(urlsplit(f"//{reference.host}").hostname or "")
+        allowlist = Allowlist(prefixes=fetcher.prefixes)
+        super().__init__(reference, allowlist=allowlist, seconds=deadline - time.monotonic())
+
+    def list_tags(self) -> list[str]:
+        tags, pages = list[str](), ["tags/list?n=1000"]
+        while pages and len(tags) <= MAX_ITEMS:
+            response = self._check_status(self._call("GET", pages.pop(), max_bytes=16 << 20), 200)
+            tags += json.loads(response.body)["tags"] or ()
+            pages += _next_links(response)
+        return tags
+
+    def read_tag(self, tag: str) -> Item | Exception:
+        """Return a tag's item. An error is returned too, so that one broken tag cannot hide the others."""
+        try:
+            response = self._call("HEAD", f"manifests/{quote(tag, safe='')}", {"Accept": MANIFEST_TYPES})
+            self._check_status(response, 200)
+            sha256 = response.headers["docker-content-digest"].removeprefix("sha256:")
+        except Exception as error:
+            return error
+        return Item(name=tag, fingerprint=sha256, sha256=sha256, version=tag, tag=tag)
+
+    def _send(self, method: str, url: HttpUrl, *arguments: Any, **options: Any) -> HttpResponse:
+        self._fetcher.check_retry_time(url.authority)
+        if not self._client().seconds:
+            raise CannotTellError("there was not enough time to read all tags")
+        response = super()._send(method, url, *arguments, **options)
+        self._fetcher.note_retry_time(url.authority, response)
+        return response
+
+
+def _read_image_tags(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
+    repository = _MonitoredRepository(location, fetcher)
+    listed = repository.list_tags()
+    wanted = {tag for tag in listed if not _SIGNATURE_TAG.fullmatch(tag)}
+    tags = [tag for tag in dict.fromkeys(("latest", *known_tags, *sorted(wanted, key=len))) if tag in wanted]
+    with ThreadPoolExecutor(4) as pool:
+        results = list(pool.map(repository.read_tag, tags))
+    yield from (result for result in results if isinstance(result, Item))
+    if error := next((result for result in results if isinstance(result, Exception)), None):
+        raise error
+    if len(listed) > MAX_ITEMS:
+        raise CannotTellError("it lists too many tags")

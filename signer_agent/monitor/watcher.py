@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs checks continuously, and announces their findings.
+
+The monitor sends its own notifications, because a hostile coordinator would drop them. It also announces each
+new policy and revocation, so that people can notice when the coordinator hides one from it. The heartbeat is
+sent only if a check was complete and everything was announced, so a missing heartbeat means trouble.
+"""
+
+import sys
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from quorumseal.addon_api.host_interfaces import AgentHost, reporting
+from quorumseal.channels.notification import (
+    Channel,
+    DeliveryError,
+    Message,
+    Notification,
+    everybody,
+)
+from quorumseal.channels.settings import read_settings
+from quorumseal.errors import UserFacingError
+from quorumseal.record.severity import Severity
+from quorumseal.replay.log_state import LogState, revocations_of
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.system.http_client import HttpRequestError, fetch
+from quorumseal.system.settings import reading_settings
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.screen import Screen
+from signer_agent.monitor.advice import draw_finding
+from signer_agent.monitor.check import open_monitor
+from signer_agent.monitor.findings import Finding, cannot_tell
+from signer_agent.monitor.items import fingerprint_of
+from signer_agent.monitor.settings import read_monitor_settings
+
+REPEAT_INTERVAL: Final = timedelta(hours=1)
+MAX_INCOMPLETE_TIME: Final = timedelta(minutes=10)
+_MAX_LISTED: Final = 10
+_KINDS: Final = {
+    Severity.CRITICAL: ("monitor-critical", "critical finding"),
+    Severity.UNKNOWN: ("monitor-incomplete", "incomplete check"),
+    Severity.WARNING: ("monitor-warning", "warning"),
+    Severity.FACT: ("monitor-news", "log update"),
+}
+
+
+class Watcher:
+    """Checks the policy's targets at an interval, and tells the terminal and each channel what it finds."""
+
+    def __init__(self, host: AgentHost) -> None:
+        self._host, self._monitor = host, open_monitor(host, {})
+        self._settings = read_monitor_settings(host)
+        self._channels: dict[str, Channel | None] = {"": None}
+        """The channels by name. The one without a name is the terminal."""
+        with reading_settings(host.settings_file, "notifications") as fields:
+            self._channels |= read_settings(fields, host.directory).channels if fields.names() else {}
+        self._complete_at = datetime.now(UTC)
+        self._sent: dict[tuple[str, Finding], datetime] = {}
+
+    def run(self, stop: threading.Event) -> None:
+        """Check until ``stop`` is set. An error in one check does not prevent the next check."""
+        while not stop.is_set():
+            started = time.monotonic()
+            with reporting(self._host, "monitor"):
+                self.check_once()
+            stop.wait(max(0, started + self._settings.interval_seconds - time.monotonic()))
+
+    def check_once(self) -> None:
+        """Run one check, announce what is due, and send the heartbeat if nothing failed."""
+        findings = [cannot_tell("The check failed. See the agent's output.")]
+        with reporting(self._host, "monitor", "the check"):
+            report = self._monitor.check(self._host)
+            findings = [found for found in report.findings if found.severity is not Severity.FACT]
+        at, (state, history) = datetime.now(UTC), self._host.stored_log()
+        is_complete = all(finding.severity is not Severity.UNKNOWN for finding in findings)
+        self._complete_at = at if is_complete else self._complete_at
+        findings += _news(state, history)
+        current = set(findings)
+        self._sent = {key: sent_at for key, sent_at in self._sent.items() if key[1] in current}
+        failures = len(self._channels) * len(_KINDS)
+        for severity in _KINDS:
+            group = [found for found in findings if found.severity is severity]
+            # A short outage is shown only on the terminal.
+            is_brief = severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
+            for name in self._channels:
+                with reporting(self._host, "monitor", f"{severity} notifications by {name}"):
+                    if group and not (name and is_brief):
+                        self._announce(name, group, state, at)
+                    failures -= 1
+        if is_complete and not failures and self._settings.heartbeat:
+            try:
+                fetch(self._settings.heartbeat, max_bytes=1 << 16, seconds=10)
+            except HttpRequestError as error:
+                reason = f"the heartbeat failed: {error}"
+                raise UserFacingError("monitor.heartbeat", reason, "Check its URL.") from None
+
+    def _announce(self, name: str, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
+        """Announce findings of one severity. Those that affect the exit code are repeated every hour."""
+        ledger = self._monitor.ledger
+        is_repeated = findings[0].severity in (Severity.CRITICAL, Severity.UNKNOWN)
+        told = {} if is_repeated else ledger.load(f"told {name}")
+        due = [own for own in findings if (name, own) not in self._sent and own.key + own.text not in told]
+        if is_repeated:
+            due += [own for own in findings if self._sent.get((name, own), at) + REPEAT_INTERVAL <= at]
+        if not due:
+            return
+        channel = self._channels[name]
+        failures = _send(channel, due, state, at) if channel else []
+        for finding in () if channel else due[:_MAX_LISTED]:
+            draw_finding(finding, Screen(sys.stderr))
+        self._sent |= {(name, finding): at for finding in due}
+        if not is_repeated:
+            ledger.save(f"told {name}", {finding.key + finding.text: "" for finding in due})
+        if failures:
+            raise failures[0]
+
+
+def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
+    text = f"The monitor follows policy number {len(state.policy.lineage)}."
+    yield Finding(Severity.FACT, text, key=state.policy.digest)
+    for outcome in reversed(revocations_of(state, history)):
+        if revocation := outcome.revocation:
+            event = "put on hold" if revocation.until else "revoked"
+            text = f"The monitor knows that {revocation.product}@{revocation.version} was {event}."
+            yield Finding(Severity.FACT, text, key=outcome.commit)
+
+
+def _send(
+    channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime
+) -> list[DeliveryError]:
+    """Send one message about all the findings, so that a flood of items is not a flood of messages.
+
+    Returns:
+        The errors for individual recipients, if the message reached at least one other recipient.
+    """
+    organization, (kind, noun) = state.root.organisation, _KINDS[findings[0].severity]
+    lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
+    lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
+    subject = f"Registry monitor: {count_text(len(findings), noun)}"
+    about = fingerprint_of(organization, str(at), lines)
+    to, paragraphs = everybody(state), (" ".join(lines)[:2500],)
+    notification = Notification(kind=kind, about=about, at=at, to=to, subject=subject, paragraphs=paragraphs)
+    groups, failures = list(channel.group(sorted(filter(channel.reaches, notification.to)))), []
+    for names in groups:
+        message = Message(
+            id=fingerprint_of(about, names),
+            organisation=organization,
+            release=None,
+            notification=notification,
+            to=names,
+            subject=subject,
+            command="quorumseal monitor",
+            link=None,
+        )
+        try:
+            channel.deliver(message, at=at)
+        except DeliveryError as error:  # One rejected address must not keep the message from the others.
+            failures.append(error)
+            if error.is_down:
+                raise
+    # A message that reached somebody is not sent again, because the others would then get it every minute.
+    if len(failures) == len(groups):
+        raise failures[0] if failures else DeliveryError("the channel reaches no member and not audit")
+    return failures

@@ -1,0 +1,245 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal-target image``, with which a publisher delivers or withdraws a container image.
+
+A delivery copies the approved image from the target's staging repository, attaches the bundle and the release
+key's signatures, and sets the tags last. Every step is idempotent.
+
+CI can write to the staging repository, so an attacker controls its tags, attachments, and other images. This
+module reads from there only by digest, starting with the approved digest, and checks each manifest and blob
+against its digest. To keep a requester from directing the publisher's credentials, both repositories come
+from the policy, the operator's command must name the same destination, and the tag comes from the version.
+"""
+
+import os
+import sys
+from argparse import ArgumentParser
+from collections.abc import Callable
+from datetime import UTC, datetime
+from functools import partial
+from mmap import mmap
+from pathlib import Path
+from tempfile import TemporaryFile
+from typing import Final, TypeAlias
+
+from quorumseal.addon_api.hooks import IMAGE_SIGNATURE_VERIFIER
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import INDEXES, objects_in, read_descriptor
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status_file import VerifiedStatus, open_status
+from quorumseal.kernel.trust_file import read_trust
+from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
+from quorumseal.messages.errors import explain_to_member
+from quorumseal.oci import referrers
+from quorumseal.oci.image import inspect_image
+from quorumseal.oci.reference import read_reference
+from quorumseal.oci.registry import Allowlist, FetchedManifest, Repository
+from quorumseal.proofs.signatures.sigstore_export import BUNDLE
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, digest_text
+from quorumseal.statements.policy_settings import published_images, require_settings
+from quorumseal.system.files import read_bytes
+from quorumseal.terminal.error_screen import draw_error
+from quorumseal.verification.bundle_discovery import SUFFIX
+from quorumseal.verification.images import BUNDLE_TYPE
+
+MAX_DELIVERY_SECONDS: Final = 1500.0
+"""The time budget for registry requests, which ends before the publisher would kill the command."""
+REFUSED: Final = 65
+"""The exit code that tells the publisher that nothing changed, and that a retry cannot help."""
+_SIMPLE: Final = "application/vnd.dev.cosign.simplesigning.v1+json"
+_SIGNATURE: Final = "dev.cosignproject.cosign/signature"
+_CONTENT: Final = {"dev.sigstore.bundle.content": "dsse-envelope"}
+Connect: TypeAlias = Callable[[str, bool], Repository]
+"""Returns a client for the repository with this address. The flag says whether the client may write."""
+
+
+def deliver(connect: Connect, address: str) -> None:
+    """Copy the release's image to the repository ``address``, attach its proofs, and tag it.
+
+    A break-glass release gets only its bundle, because other tools treat a signature as permanent.
+    """
+    bundle, trust = _read("QUORUMSEAL_BUNDLE"), read_trust(_read("QUORUMSEAL_TRUST"))
+    inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=True)
+    status = open_status(_read("QUORUMSEAL_STATUS"), trust)
+    release = verify(bundle, trust, inputs, status=status, at=datetime.now(UTC))
+    ceremony = release.commit.ceremony
+    image, staging = _select_image(ceremony, address)
+    is_permanent, marker = ceremony.until is None, _marker(ceremony.request.product, ceremony.request.version)
+    signed = _open_signatures(release, trust.organisation, image) if is_permanent else []
+
+    repository = connect(address, True)
+    _check_tag(repository, image, ceremony.request, status)
+    manifest = _copy_image(image, connect(staging, False), repository)
+    attach = partial(referrers.push_attachment, repository, image.digest)
+    add_signature = partial(referrers.add_signature, repository)
+    attach(BUNDLE_TYPE, bundle, annotations=marker)
+    for signatures in signed:
+        attach(BUNDLE, signatures.text("bundle").encode(), annotations=_CONTENT | marker)
+        for simple in signatures.objects("signatures"):
+            annotations = marker | {_SIGNATURE: simple.text("signature")}
+            add_signature(simple.text("digest"), _SIMPLE, simple.text("payload").encode(), annotations)
+    for tag in (read_reference(image.address).tag, *(["latest"] if os.getenv("QUORUMSEAL_LATEST") else [])):
+        repository.push_manifest(tag, manifest)
+        if repository.fetch_manifest(tag).digest != image.digest:
+            raise ImageError("image.other_bytes", f"{repository} serves another image under the tag {tag}")
+        sys.stdout.write(f"Delivered {repository}:{tag}@{image.digest}.\n")
+
+
+def withdraw(connect: Connect, address: str) -> None:
+    """Remove everything that was attached for the release. The image and its tags stay.
+
+    The digests come from the publisher's own copy of the log, so the coordinator cannot hold up a withdrawal.
+    All removals are attempted before the first error is raised. Otherwise, a registry that forbids one kind
+    of deletion would prevent the remaining attachments from being withdrawn.
+    """
+    repository, failures = connect(address, True), []
+    marker = _marker(_variable("QUORUMSEAL_PRODUCT"), _variable("QUORUMSEAL_VERSION"))
+    for digest in _variable("QUORUMSEAL_IMAGES").split():
+        steps = [partial(referrers.remove_attachments, kind=kind) for kind in (BUNDLE, BUNDLE_TYPE)]
+        for step in (partial(referrers.remove_signatures), *steps):
+            try:
+                step(repository, digest, annotations=marker)
+            except UserFacingError as failure:
+                failures.append(failure)
+    if failures:
+        raise failures[0]
+    sys.stdout.write(f"Withdrew the release's bundle and signatures from {repository}.\n")
+
+
+def _marker(product: str, version: str) -> dict[str, str]:
+    """Return the annotation of a release's attachments, which a withdrawal uses to spare all others."""
+    return {"dev.quorumseal.release": f"{product}@{version}"}
+
+
+def _variable(name: str) -> str:
+    if not os.getenv(name):
+        raise UserFacingError("usage.arguments", f"{name} is not set", "Have a publisher run this command.")
+    return os.environ[name]
+
+
+def _read(variable: str) -> bytes:
+    return read_bytes(_variable(variable), MAX_DOCUMENT_BYTES)
+
+
+def _select_image(ceremony: Ceremony, address: str) -> tuple[RequestedImage, str]:
+    """Return the release's only image for the repository ``address``, and the image's staging repository."""
+    request = ceremony.request
+    found = {
+        (image, target.staging)
+        for target in require_settings(ceremony.policy).targets_of(request.product)
+        for image in published_images(request, ceremony.policy)
+        if target.staging and target.location == f"oci:{address}" and image.repository == address
+        if image.subjects[0] in target.matches(request)[target.staging]
+    }
+    if len(found) != 1:
+        reason = f"Under the policy that approved it, the release has {len(found)} images for {address}"
+        next_step = "Check that a target has this location, and that a release has one image in its staging."
+        raise ImageError("image.no_target", reason, next_step)
+    return found.pop()
+
+
+def _check_tag(
+    repository: Repository, image: RequestedImage, request: Request, status: VerifiedStatus
+) -> None:
+    """Refuse a version whose tag is reserved, or names an image that was not revoked as this version.
+
+    The requester chooses the version, and could otherwise replace what users pull as ``latest`` or
+    ``stable``, or the signatures that are stored under a tag such as ``sha256-….sig``.
+    """
+    tag = read_reference(image.address).tag
+    replaceable = {image.digest}
+    for revocation in filter(None, (outcome.revocation for outcome in status.revocations)):
+        if (revocation.product, revocation.version, revocation.until) == (
+            request.product,
+            request.version,
+            None,
+        ):
+            replaceable |= {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
+    existing = repository.find_manifest(tag)
+    if tag == "latest" or tag.startswith("sha256-") or (existing and existing.digest not in replaceable):
+        reason = f"The tag {repository}:{tag} is reserved, or already names another image"
+        raise ImageError("image.tag_taken", reason, "Release the image under another version.")
+
+
+def _open_signatures(release: VerifiedRelease, organisation: str, image: RequestedImage) -> list[FieldReader]:
+    """Return the release key's verified signatures of an image, or none if there is no release key.
+
+    The publisher saves the signatures next to the bundle, as ``quorumseal fetch`` does.
+    """
+    if not release.newest_policy.release_keys:
+        return []
+    path = _variable("QUORUMSEAL_BUNDLE").removesuffix(SUFFIX) + ".signatures/images.json"
+    verifier = IMAGE_SIGNATURE_VERIFIER.load()
+    try:
+        data = read_bytes(path, MAX_DOCUMENT_BYTES) if Path(path).exists() else b""
+        signed = map(FieldReader, verifier.open_image_signatures(data, organisation, release))
+    except QuorumsealError:
+        reason = "The coordinator has not provided valid signatures by the release key for this image"
+        next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor".'
+        raise ImageError("image.unsigned", reason, next_step) from None
+    return [signatures for signatures in signed if signatures.text("uri") == image.uri]
+
+
+def _copy_image(image: RequestedImage, staging: Repository, destination: Repository) -> FetchedManifest:
+    """Copy an image unless the destination has it, and return its manifest or index.
+
+    The image is first checked as in a review. People can approve while the registry is unreachable, and a
+    requester could use that to have an unrelated digest signed as one of the image's platforms.
+    """
+    existing = destination.find_manifest(image.digest)
+    found = inspect_image(destination if existing else staging, image.digest)
+    if {found.digest, *(platform.digest for platform in found.platforms)} != {
+        *map(digest_text, image.subjects)
+    }:
+        raise ImageError("image.malformed", "The image has other platforms than the release lists")
+    return existing or _copy_manifest(image.digest, staging, destination)
+
+
+def _copy_manifest(digest: str, staging: Repository, destination: Repository) -> FetchedManifest:
+    """Copy a manifest or an index after everything that it lists, so that it is complete if it exists."""
+    manifest = staging.fetch_manifest(digest)
+    fields = manifest.read()
+    if manifest.media_type in INDEXES:
+        for entry in map(read_descriptor, objects_in(fields, "manifests")):
+            _copy_manifest(entry.digest, staging, destination)
+    else:
+        for blob in map(read_descriptor, [fields.get("config"), *objects_in(fields, "layers")]):
+            if not destination.has_blob(blob.digest):
+                with TemporaryFile() as file:  # No byte is uploaded before the whole blob has been checked.
+                    staging.copy_layer(blob.digest, blob.size, file.write)
+                    file.flush()
+                    destination.push_blob(memoryview(mmap(file.fileno(), 0) if blob.size else b""))
+    destination.push_manifest(digest, manifest)
+    return manifest
+
+
+def main(arguments: list[str]) -> int:
+    """Deliver or withdraw the release in the publisher's environment variables, and return the exit code."""
+    parser = ArgumentParser(prog="quorumseal-target image", allow_abbrev=False)
+    parser.add_argument("--withdraw", action="store_true", help="remove the release's proofs")
+    parser.add_argument(
+        "--allow", action="append", default=[], metavar="URL", help="trust an internal server"
+    )
+    parser.add_argument("repository", metavar="HOST/NAME", help="the target's location, without oci:")
+    options = parser.parse_args(arguments)
+
+    def connect(address: str, push: bool) -> Repository:
+        advice = "If you trust that server, add --allow {url} to the target's commands in agent.toml."
+        allowlist = Allowlist(prefixes=(IMAGE_SCHEME + address, *options.allow), advice=advice)
+        return Repository(
+            read_reference(address), allowlist=allowlist, push=push, seconds=MAX_DELIVERY_SECONDS
+        )
+
+    try:
+        (withdraw if options.withdraw else deliver)(connect, options.repository)
+    except QuorumsealError as error:
+        draw_error(error if isinstance(error, UserFacingError) else explain_to_member(error, ""))
+        return REFUSED if error.code in ("image.no_target", "image.tag_taken") else 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

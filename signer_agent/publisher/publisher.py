@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Chooses the deliveries and withdrawals that a publisher's ``agent run`` makes, and runs them in threads.
+
+``quorumseal.rules.delivery`` decides what is due, and ``delivery_attempt`` does it. Each target has one
+worker, which makes one attempt at a time, so a registry that hangs delays no other target. A worker keeps no
+state on disk. After a restart, the receipts in the log and in the agent's outbox say what is left to do.
+"""
+
+import time
+from collections.abc import Callable
+from threading import Thread
+from typing import Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.platforms.support import check_unix
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import approved_request, load_ceremony
+from quorumseal.replay.log_state import revocations_of
+from quorumseal.replay.log_store import find_backward
+from quorumseal.replay.receipts import MAX_REQUEST_AGE
+from quorumseal.rules.delivery import RETRY_DELAY, Delivery, DeliveryReason, DeliveryState, deliveries_of
+from quorumseal.rules.release_validity import applicable_revocations
+from quorumseal.statements.notes import DeliveryOutcome, Receipt, Unreadable
+from quorumseal.statements.policy_settings import Target
+from quorumseal.terminal.error_screen import draw_error
+from quorumseal.terminal.screen import Screen
+from signer_agent.agent import Agent
+from signer_agent.publisher.delivery_attempt import DeliveryAttempt
+from signer_agent.replica.errors import explain
+from signer_agent.signing.statements import now
+
+_WITHDRAWALS: Final = (DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN)
+_OUTAGE_PAUSE_SECONDS: Final = 5.0
+
+
+class Publisher:
+    """The workers for all targets of one agent. It does nothing unless the policy assigns it a target.
+
+    Args:
+        open_agent: Opens a new agent, which each attempt needs because an ``Agent`` is not thread-safe.
+        screen: Receives the result of each attempt.
+    """
+
+    def __init__(self, open_agent: Callable[[], Agent], screen: Screen) -> None:
+        self._open_agent, self._screen = open_agent, screen
+        self._workers: dict[str, _Worker] = {}
+        self.is_busy = False
+        """Whether an attempt was unfinished at the last call of ``start_due``."""
+
+    def start_due(self, agent: Agent) -> None:
+        """Start the most urgent attempt of each idle worker, without waiting for it."""
+        self.is_busy = False
+        for target in own_targets(agent):
+            if target.name in agent.settings.publish:
+                check_unix("The publisher")  # The settings can gain a target while the agent runs.
+                worker = self._workers.setdefault(target.name, _Worker(self._open_agent, self._screen))
+                self.is_busy |= worker.keep_working(agent, target)
+            else:
+                agent.warn(
+                    f"Nothing is delivered to {target.name}, because agent.toml has no command for it."
+                )
+
+
+def own_targets(agent: Agent) -> list[Target]:
+    """Return the targets that the active policy assigns to this agent."""
+    settings = agent.state.settings
+    targets = () if isinstance(settings, Unreadable) else settings.targets or ()
+    return [target for target in targets if target.publisher == agent.settings.name]
+
+
+class _Worker:
+    """Tracks the releases that may still need work at one target, and runs one attempt at a time."""
+
+    def __init__(self, open_agent: Callable[[], Agent], screen: Screen) -> None:
+        self._open_agent, self._screen = open_agent, screen
+        self._thread = Thread()
+        self._unfinished: dict[str, float] = {}
+        """Maps a request's digest to the monotonic time until which it is left alone after an error."""
+        self._basis: object = None
+        """The inputs whose change can give a finished release more work."""
+        self._position = -1
+        """The position of the newest commit entry that has been considered."""
+
+    def keep_working(self, agent: Agent, target: Target) -> bool:
+        """Start an attempt if one is due and none is running, and return whether one is running now."""
+        if self._thread.is_alive():
+            return True
+        # The order matters. Once the outbox has no receipt, the refreshed replica has all of the receipts.
+        unlogged = (item.statement for item in agent.outbox.undelivered())
+        if any(isinstance(receipt, Receipt) and receipt.target == target.name for receipt in unlogged):
+            return True
+        agent.refresh()
+        if delivery := self._find_due(agent, target):
+            self._thread = Thread(target=self._attempt, args=(delivery,), name=target.name, daemon=True)
+            self._thread.start()
+        return delivery is not None
+
+    def _find_due(self, agent: Agent, target: Target) -> Delivery | None:
+        """Return a withdrawal that is due, or else the oldest delivery that is due."""
+        self._track_new_releases(agent, target)
+        can_withdraw, at = bool(agent.settings.publish[target.name].withdraw), now()
+        due, being_withdrawn = list[tuple[Delivery, str]](), set[str]()
+        for request, paused_until in [*self._unfinished.items()]:
+            ceremony = load_ceremony(agent.history, request)
+            for delivery in deliveries_of(ceremony, agent.state, agent.history, at=at):
+                if delivery.target != target:
+                    continue
+                if delivery.request != request or _is_finished(delivery, can_withdraw=can_withdraw):
+                    del self._unfinished[request]
+                    continue
+                if delivery.state in _WITHDRAWALS:
+                    being_withdrawn.add(ceremony.release)
+                # No attempt is running, so a delivery that the log shows as running was interrupted.
+                due_at = delivery.at if delivery.state is DeliveryState.DELIVERING else delivery.due
+                if due_at is not None and due_at <= at and paused_until <= time.monotonic():
+                    due.append((delivery, ceremony.release))
+        withdrawals = [delivery for delivery, _ in due if delivery.state in _WITHDRAWALS]
+        # A withdraw command knows only the version, so it would also remove files that replace revoked ones.
+        others = [delivery for delivery, release in due if release not in being_withdrawn]
+        return next(iter(withdrawals + others), None)
+
+    def _track_new_releases(self, agent: Agent, target: Target) -> None:
+        """Add the releases that are new, or all releases again after a new policy, revocation, or setting."""
+        state, history, label = agent.state, agent.history, index_keys.released(target.product)
+        basis = (
+            state.policy.digest,
+            state.first,
+            history.find(index_keys.revocations(target.product), newest=1),
+            agent.settings,
+        )
+        if basis != self._basis:
+            self._basis, self._position, self._unfinished = basis, -1, {}
+        if all(commit.position <= self._position for commit in history.find(label, newest=1)):
+            return
+        revocations, at = revocations_of(state, history, target.product), now()
+        for commit in reversed([*find_backward(history, label, after=self._position)]):
+            request, self._position = approved_request(history, commit), commit.position
+            if at <= request.signed_at + MAX_REQUEST_AGE or applicable_revocations(
+                request, revocations, at=at
+            ):
+                self._unfinished[request.digest] = 0
+
+    def _attempt(self, delivery: Delivery) -> None:
+        """Make an attempt. If it ends without a receipt, pause the release so that it cannot block others."""
+        pause = RETRY_DELAY.total_seconds()
+        try:
+            with self._open_agent() as agent:
+                attempt = DeliveryAttempt(agent, delivery, self._screen)
+                if delivery.state in _WITHDRAWALS:
+                    attempt.withdraw()
+                elif delivery.state is DeliveryState.DELIVERING:
+                    attempt.finish(DeliveryOutcome.FAILED, "The last attempt was interrupted.")
+                else:
+                    attempt.deliver()
+            pause = 0
+        except QuorumsealError as error:
+            draw_error(explain(error))
+            pause = _OUTAGE_PAUSE_SECONDS if error.code == "coordinator.unreachable" else pause
+        finally:
+            self._unfinished[delivery.request] = time.monotonic() + pause
+
+
+def _is_finished(delivery: Delivery, *, can_withdraw: bool) -> bool:
+    """Return whether only a new policy or revocation could give the publisher more work for a delivery."""
+    if delivery.state is DeliveryState.NOT_WITHDRAWN:
+        return delivery.due is None or not can_withdraw
+    is_done = delivery.state in (DeliveryState.DELIVERED, DeliveryState.WITHDRAWN)
+    return is_done or delivery.reason in (DeliveryReason.REVOKED, DeliveryReason.TOO_OLD)

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal request --as-job``, with which a CI job requests a release using its OIDC token.
+
+The job needs neither a signing key nor an agent home directory.
+"""
+
+import os
+import re
+import sys
+from collections.abc import Mapping
+from typing import Final
+
+from quorumseal.errors import CoordinatorError, FormatError, UserFacingError
+from quorumseal.interop.oidc_token import MAX_FETCH_SECONDS, JobRequestParams
+from quorumseal.kernel.documents import Subject
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.severity import Severity
+from quorumseal.rpc.grpc_client import start_for_job
+from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
+from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
+from quorumseal.terminal.screen import Screen, print_json
+
+_MAX_TOKEN_BYTES: Final = 7000
+"""The token is sent in a gRPC header, and gRPC rejects headers of 8 KiB or more."""
+
+
+def request_as_job(
+    release: tuple[str, str],
+    artifacts: tuple[Subject, ...],
+    evidence: Mapping[str, bytes],
+    *,
+    uploads: Mapping[bytes, str],
+    download: str | None,
+    ticket: str | None,
+    address: str | None,
+    as_json: bool,
+) -> None:
+    """Send a CI job's release request to the coordinator at ``address``.
+
+    ``uploads`` maps the hashes of the files to upload to their paths.
+    If ``address`` is None, only print the audience (the ``aud`` claim) that the job's token must have.
+    """
+    product, version = release
+    digests = {name: digest_of(data) for name, data in evidence.items()}
+    params = JobRequestParams(
+        product=product,
+        version=version,
+        artifacts=artifacts,
+        evidence=digests,
+        download=download,
+        ticket=ticket,
+    )
+    if address is not None:
+        listed = [canonical_json(subject.to_json()) for subject in artifacts]
+        message = RequestReleaseForJobRequest(artifacts=listed, evidence=evidence, ticket=ticket or "")
+        if download is not None:
+            message.download_url = download
+        _send(address, params, message, uploads)
+    screen = Screen(sys.stdout)
+    if as_json:
+        print_json({"done": True, "audience": params.audience})
+    elif address is None:
+        sys.stdout.write(f"{params.audience}\n")
+    else:
+        screen.say(Severity.WAITING, f"The coordinator received this job's request for {product} {version}.")
+        screen.command("To approve the release:", f"quorumseal approve {product}@{version}")
+
+
+def _send(
+    address: str, params: JobRequestParams, message: RequestReleaseForJobRequest, uploads: Mapping[bytes, str]
+) -> None:
+    if not (parts := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
+        reason = "--as-job takes HOST:PORT or HOST:PORT/FINGERPRINT"
+        raise UserFacingError(
+            "usage.arguments", reason, 'To see the value to use, run "quorumseal doctor" on the coordinator.'
+        )
+    token = os.environ.get("QUORUMSEAL_TOKEN") or _fetch_github_token(params.audience)
+    if not re.fullmatch(rf"[\w.-]{{1,{_MAX_TOKEN_BYTES}}}", token, re.ASCII):
+        raise _no_token("the value that the job received is not a valid token")
+    authorization = f"Job {params.product}@{params.version} {token}"
+    try:
+        may_upload = start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message, uploads)
+    except CoordinatorError as error:
+        if error.code != "request.open_exists":
+            raise
+        reason = "The coordinator already has an open request for this version with other files or evidence"
+        command = f"quorumseal cancel {params.product}@{params.version}"
+        next_step = "Cancel that request with this command, then run the job again:"
+        raise UserFacingError(error.code, reason, next_step, command=command) from None
+    if uploads and not may_upload:
+        says = (
+            "Nothing was uploaded, because this token was already used. If files are missing, rerun the job."
+        )
+        Screen(sys.stderr).say(Severity.WARNING, says)
+
+
+def _fetch_github_token(audience: str) -> str:
+    try:
+        url = parse_http_url(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
+        login = {"Authorization": f"Bearer {os.environ['ACTIONS_ID_TOKEN_REQUEST_TOKEN']}"}
+        response = HttpClient(seconds=MAX_FETCH_SECONDS).call(
+            "GET", url, login, max_bytes=2 * _MAX_TOKEN_BYTES
+        )
+        return FieldReader(read_json(response.body)).text("value")
+    except KeyError:
+        raise _no_token("the CI provider did not supply one") from None
+    except (HttpRequestError, FormatError, ValueError):
+        raise _no_token("GitHub did not return one") from None
+
+
+def _no_token(cause: str) -> UserFacingError:
+    next_step = "On GitHub, grant the job id-token: write. On GitLab, add QUORUMSEAL_TOKEN to its id_tokens."
+    return UserFacingError("usage.token", f"This job has no token: {cause}", next_step)

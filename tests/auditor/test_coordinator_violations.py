@@ -1,0 +1,369 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the audit detects entries which witnesses accept but an honest coordinator never writes."""
+
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.statements.notes import Extension, KeyBlock, PublisherConfirmation, RequestNotes
+from tests.auditor.harness import AuditHarness, ask, check
+from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
+from tests.harness.in_memory_org import ROLES, witnessed_log
+from tests.harness.keys import secret
+from tests.harness.publishers import confirm, seen_in, with_targets
+
+
+def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
+    for label in by.split():
+        org.force(
+            "statement", approval(label, asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
+        )
+    return asked
+
+
+def force_commit(org: AuditHarness, asked: Request) -> None:
+    org.force("commit", None, asked)
+    org.force("status", {"head": org.state.witness_state.head})
+
+
+def force_request(org: AuditHarness, asked: Request) -> Request:
+    org.force("statement", sign(asked, asked.signer).to_json(), asked)
+    return asked
+
+
+def skip_veto_window(org: AuditHarness) -> None:
+    force_commit(org, org.approve(org.submit_request("rita", "break-glass")))
+
+
+def count_late_approval(org: AuditHarness) -> None:
+    asked = org.approve(org.submit_request(notes=RequestNotes(deadline=org.now + HOUR).to_json()), "alice")
+    org.now += 2 * HOUR
+    force_commit(org, force_approvals(org, asked, "carol"))
+
+
+def count_blocked_key(org: AuditHarness) -> None:
+    org.block("dan", "alice bob")
+    force_commit(org, force_approvals(org, org.submit_request(), "alice dan"))
+
+
+def exceed_quota(org: AuditHarness) -> None:
+    for version in "123":
+        org.release(version, "break-glass")
+    force_request(org, org.draft("rita", "break-glass", "4"))
+
+
+def take_other_bytes(org: AuditHarness) -> None:
+    org.release()
+    force_request(org, org.draft(artifacts=(subject(content=b"other"),)))
+
+
+def withhold_commit(org: AuditHarness) -> None:
+    asked = force_approvals(org, org.submit_request())
+    org.now += HOUR
+    force_commit(org, asked)
+
+
+def abort_despite_quorum(org: AuditHarness) -> None:
+    org.force("abort", {"ending": "expired"}, force_approvals(org, org.submit_request()))
+
+
+def ignore_veto(org: AuditHarness) -> None:
+    asked = org.submit_request()
+    org.force("statement", rejection("carol", asked, org.now, ROLES).to_json(), asked)
+
+
+def ignore_deadline(org: AuditHarness) -> None:
+    org.submit_request()
+    org.now += 4 * DAY
+    org.force("status", {"head": org.state.witness_state.head})
+
+
+def ignore_successor(org: AuditHarness) -> None:
+    first = org.submit_request()
+    force_request(
+        org, org.draft(notes=RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json())
+    )
+
+
+def ignore_rival(org: AuditHarness) -> None:
+    org.submit_request("bob", artifacts=(subject(content=b"other"),))
+    force_commit(org, force_approvals(org, org.submit_request()))
+
+
+def park_veto(org: AuditHarness) -> None:
+    asked = org.submit_request()
+    org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
+
+
+def note_extension(signer: str, by: str) -> Callable[[AuditHarness], object]:
+    def write(org: AuditHarness) -> None:
+        asked = org.submit_request()
+        said = Extension(signer=signer, signed_at=org.now, request=asked.digest, deadline=org.now + 5 * DAY)
+        org.force("note", sign(said, by).to_json(), asked)
+
+    return write
+
+
+def skip_daily_status(org: AuditHarness) -> None:
+    org.now += 2 * DAY
+    org.submit_request()
+    org.submit_request(version="2.0")
+
+
+ATTACKS = [
+    (
+        skip_veto_window,
+        "veto-window",
+        "approved the break-glass release of widget@1.0, although it could be vetoed until",
+    ),
+    (
+        count_late_approval,
+        "admitted committed",
+        "carol's approval of widget@1.0, although the deadline had passed",
+    ),
+    (count_blocked_key, "admitted committed", "using an approval from a blocked key"),
+    (exceed_quota, "admitted", "the quota of break-glass releases was used up"),
+    (take_other_bytes, "admitted", "approved with different files"),
+    (withhold_commit, "withheld", "withheld the commit entry for widget@1.0"),
+    (abort_despite_quorum, "aborted", "as expired, although the request had reached quorum"),
+    (
+        lambda o: o.force("abort", {"ending": "rejected"}, o.submit_request()),
+        "aborted",
+        "as rejected, although the request was still open",
+    ),
+    (ignore_veto, "left-open", "left widget@1.0 open, although the request was rejected"),
+    (ignore_deadline, "left-open", "although the request was expired"),
+    (ignore_successor, "left-open", "although the request was superseded"),
+    (ignore_rival, "left-open", "although the request was superseded"),
+    (park_veto, "parked", "carol's rejection for widget@1.0 as a note"),
+    (note_extension("rita", by="log"), "forged", "in rita's name"),
+    (note_extension("rita", by="bob"), "forged", "in rita's name"),
+    (note_extension("bob", by="bob"), "note", "only the requester can extend"),
+    (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "a note that is invalid"),
+    (
+        lambda o: o.force("commit", None, force_approvals(o, o.submit_request())),
+        "status",
+        "withheld a status entry",
+    ),
+    (skip_daily_status, "status", "withheld a status entry"),
+]
+
+
+@pytest.mark.slow
+def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded() -> None:
+    org = AuditHarness(log=witnessed_log("alice ci"))
+    for _ in range(48):
+        org.wait(HOUR)
+        org.cosign_checkpoint("ci")
+    org.now += 5 * HOUR
+    org.submit_request()
+    assert sum(logged.entry.type == "status" for logged in org.store.entries) == 49
+    assert check(org).exit == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("attack", "codes", "words"), ATTACKS, ids=[row[2] for row in ATTACKS])
+def test_each_breach_of_the_coordinator_is_named(
+    attack: Callable[[AuditHarness], object], codes: str, words: str
+) -> None:
+    attack(org := AuditHarness())
+    answer = check(org)
+    assert (answer.exit, bool(re.match(r"✗ acme's log shows \d rule violation", answer.out))) == (3, True)
+    assert words in answer.text
+    assert [row["code"] for row in ask(org, "violations")] == codes.split()
+
+
+def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
+    org = AuditHarness()
+    request = org.submit_request("rita")
+    keys = keys_of("rita", org.state.policy, org.state.root)
+    block = KeyBlock(signer="rita", signed_at=org.now, policy=request.policy, owner="rita", keys=keys)
+    org.force("note", sign(block, "rita").to_json())
+    (violation,) = ask(org, "violations")
+    assert violation["code"] == "left-open"
+    assert "left widget@1.0 open, although the request was invalid" in violation["message"]
+
+
+def test_a_flood_of_one_breach_hides_no_other() -> None:
+    org = AuditHarness()
+    for number in range(150):
+        org.force("note", {"junk": number})
+    park_veto(org)
+    *flood, last = ask(org, "violations")
+    assert (len(flood), last["code"]) == (100, "parked")
+    assert "more of this kind" in flood[-1]["message"]
+
+
+def act_at_random(org: AuditHarness, random: Random) -> None:
+    who, version = random.choice(["alice", "bob", "carol", "dan", "rita"]), random.choice("1234")
+    asked = (
+        random.choice([*org.state.open_ceremonies.values()]).request if org.state.open_ceremonies else None
+    )
+    match random.randrange(20):
+        case 0 | 1 | 2 | 3:
+            notes = RequestNotes(
+                deadline=org.now + DAY,
+                supersedes=asked.digest if asked and random.random() < 0.3 else None,
+            )
+            action = random.choice(["release", "release", "break-glass", "hold", "revoke"])
+            org.submit_request(who, action, version, notes=notes.to_json())
+        case 4 if asked:
+            org.reject(asked, who)
+        case 5 if asked:
+            org.declare(Extension, asked.signer, request=asked.digest, deadline=org.now + 2 * DAY)
+        case 6 | 7:
+            org.wait(random.choice([MINUTE, 11 * MINUTE, 5 * HOUR, 2 * DAY]))
+        case 8 | 9:
+            org.cosign_checkpoint()
+        case 10:
+            org.block("dan", who) if random.random() < 0.3 else org.change()
+        case _ if asked:
+            org.approve(asked, who)
+        case _:
+            pass
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(8))
+def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_long_it_is_away(
+    seed: int,
+) -> None:
+    org, random = AuditHarness(), Random(seed)
+    for _ in range(200):
+        with suppress(QuorumsealError):
+            act_at_random(org, random)
+        org.wait(0 * MINUTE)
+    assert org.state.size > 50
+    assert ask(org, "violations") == []
+
+
+def release_under_unreadable_settings(org: AuditHarness) -> None:
+    org.change_by_newer_version()
+    force_commit(org, force_approvals(org, org.force_request()))
+
+
+def release_with_unreadable_notes(org: AuditHarness) -> None:
+    force_commit(org, force_approvals(org, org.force_request(notes={"future_field": 1})))
+
+
+def log_a_statement_of_a_newer_type(org: AuditHarness) -> None:
+    payload = write_payload(org.draft()).replace(b"/request/v1", b"/future/v1")
+    org.force("note", sign_payload(payload, secret("rita")).to_json())
+
+
+@pytest.mark.parametrize(
+    ("story", "content"),
+    [
+        (release_under_unreadable_settings, "the settings of a policy"),
+        (release_with_unreadable_notes, "notes that rita signed"),
+        (log_a_statement_of_a_newer_type, "a statement that rita signed"),
+    ],
+)
+def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
+    story: Callable[[AuditHarness], None], content: str
+) -> None:
+    org = AuditHarness()
+    story(org)
+    answer = check(org)
+    assert (answer.exit != 0, ask(org, "violations")) == (True, [])
+    assert f"This version cannot read {content}, so the audit is incomplete" in answer.text
+
+
+UNKNOWN = {"future_field": 1}
+
+
+def skip_veto_window_of_unreadable_request(org: AuditHarness) -> None:
+    force_commit(org, force_approvals(org, org.force_request("rita", "break-glass", notes=UNKNOWN)))
+
+
+def exceed_quota_with_unreadable_request(org: AuditHarness) -> None:
+    for version in "123":
+        org.release(version, "break-glass")
+    org.force_request("rita", "break-glass", "4", notes=UNKNOWN)
+
+
+def count_blocked_key_for_unreadable_request(org: AuditHarness) -> None:
+    org.block("dan", "alice bob")
+    force_commit(org, force_approvals(org, org.force_request(notes=UNKNOWN), "alice dan"))
+
+
+def admit_unreadable_approval_after_rejection(org: AuditHarness) -> None:
+    request = org.reject(org.submit_request(), "bob")
+    org.force("statement", approval("bob", request, org.now, ROLES, notes=UNKNOWN).to_json(), request)
+
+
+def ignore_veto_of_unreadable_request(org: AuditHarness) -> None:
+    request = org.force_request(notes=UNKNOWN)
+    org.force("statement", rejection("carol", request, org.now, ROLES).to_json(), request)
+
+
+def replace_and_expire_as_a_newer_coordinator_may(org: AuditHarness) -> None:
+    first = org.force_request(notes=UNKNOWN)
+    second = org.force_request(notes=UNKNOWN | {"supersedes": first.digest})
+    org.force("abort", {"ending": "superseded"}, first)
+    org.force("abort", {"ending": "expired"}, second)
+
+
+@pytest.mark.parametrize(
+    ("story", "codes"),
+    [
+        (skip_veto_window_of_unreadable_request, ["veto-window"]),
+        (exceed_quota_with_unreadable_request, ["admitted"]),
+        (count_blocked_key_for_unreadable_request, ["admitted", "committed"]),
+        (admit_unreadable_approval_after_rejection, ["admitted"]),
+        (ignore_veto_of_unreadable_request, ["left-open"]),
+        (replace_and_expire_as_a_newer_coordinator_may, []),
+    ],
+)
+def test_unreadable_notes_hide_no_breach_of_a_rule_that_does_not_read_them(
+    story: Callable[[AuditHarness], None], codes: list[str]
+) -> None:
+    story(org := AuditHarness())
+    assert [violation["code"] for violation in ask(org, "violations")] == codes
+
+
+def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() -> None:
+    org = AuditHarness()
+    org.declare(Rejection, "rita", request=org.submit_request().digest, roles=frozenset(), notes=UNKNOWN)
+    org.cosign_checkpoint()
+    answer = check(org)
+    assert answer.exit == 0
+    assert "cannot read the notes of a rejection or block that rita signed" in answer.text
+    org.block("dan", "alice bob", notes=UNKNOWN)
+    assert "incomplete" not in check(org).text
+
+
+def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None:
+    org = AuditHarness()
+    request = org.approve(org.submit_request(), "alice", notes={})
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
+    org.change()
+    resumed = org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
+    rows = ask(org, "approvals")
+    assert ([row["renews"] for row in rows], ask(org, "violations")) == ([None, original], [])
+    assert rows[1]["message"].endswith("by renewing an earlier approval without a new review")
+    false = approval("carol", resumed, org.now, "security", notes={"renews": original})
+    org.force("statement", false.to_json(), resumed)
+    force_commit(org, resumed)
+    (violation,) = ask(org, "violations")
+    assert "The coordinator accepted carol's approval" in violation["message"]
+
+
+def test_a_matching_confirmation_is_accepted_and_one_from_another_log_is_a_violation() -> None:
+    org = AuditHarness(**with_targets())
+    stale = seen_in(org)
+    org.change()
+    confirm(org)
+    org.cosign_checkpoint()
+    assert check(org).exit == 0
+    org.change()
+    org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **stale), "pub").to_json())
+    assert "the publisher confirmed a different policy" in check(org).text

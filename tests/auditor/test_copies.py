@@ -1,0 +1,282 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the audit treats log exports, audit packs, and other people's files as untrusted."""
+
+import json
+import shutil
+from collections import Counter
+from collections.abc import Callable
+from copy import deepcopy
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from auditor.log_verification import temporary_store
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.status_file import StatusFile
+from quorumseal.proofs.log.signed_note import sign_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.rpc.transfer_files import Item, SplitViewProof, read_transfer_file, write_transfer_file
+from quorumseal.rpc.transport import LogPage
+from quorumseal.rules.bundle_builder import make_status
+from quorumseal.statements.attachments import Attachment
+from tests.auditor.exception_history import eventful
+from tests.auditor.harness import AuditHarness, ask, check, hand_over, run
+from tests.harness.documents import GOOD, HOUR, need, rejection, sign
+from tests.harness.in_memory_org import ROLES, ROOT, witnessed_log
+from tests.harness.keys import secret
+
+
+def released(*versions: str) -> AuditHarness:
+    org = AuditHarness()
+    for version in versions:
+        org.release(version, notes=org.request_notes(f"Why {version}"))
+    return org
+
+
+def forgeries() -> dict[str, list[Item]]:
+    org = released("1.0")
+    page = org.page()
+    first, *middle, last = page.entries
+    by_stranger = sign_checkpoint(org.state.checkpoint, secret("bob"))
+    org.change(log=witnessed_log(origin="acme/2"))
+    return {
+        "nothing": [],
+        "no checkpoint": [replace(page, checkpoint=b"")],
+        "no last entry": [replace(page, entries=(first, *middle))],
+        "no first entry": [replace(page, entries=(*middle, last))],
+        "no entry at all": [replace(page, entries=(first, b"junk"))],
+        "another time": [replace(page, entries=(first, *middle, last.replace(b"09:01:00", b"09:01:01")))],
+        "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
+        "a stranger's checkpoint": [replace(page, checkpoint=by_stranger)],
+        "an unsigned old log": [replace(page, checkpoint=b""), org.page()],
+        "another root": [AuditHarness(root=replace(ROOT, quorum=(need("root", 3),))).page()],
+    }
+
+
+def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:
+    copy = hand_over(released())
+    for title, items in forgeries().items():
+        write_transfer_file("log", items)
+        answer = run(f"audit check {copy}")
+        assert (answer.exit, answer.out) == (3, ""), title
+
+
+@pytest.mark.slow
+def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte() -> None:
+    org = eventful()
+    assert run(f"audit export pack --sample dice --log {hand_over(org)}").exit == 0
+    assert {
+        **json.loads(Path("pack/summary.json").read_text()),
+        "done": False,
+        "pack_differences": [],
+    } == run("audit check pack --trust trust.json --json").json
+    summary = json.loads(Path("pack/summary.json").read_text())
+    assert summary["exceptions"] == check(org, "--json").json["exceptions"]
+    assert len(Path("pack/records.jsonl").read_text().splitlines()) == summary["releases"] == 9
+    waivers = run("audit query waivers --csv --log log --trust trust.json").out
+    assert Path("pack/tables/waivers.csv").read_bytes().decode() == waivers
+    run("audit export again --sample dice --log pack --trust trust.json")
+    assert Path("again/SHA256SUMS").read_text() == Path("pack/SHA256SUMS").read_text()
+    Path("widget.tar.gz").write_bytes(GOOD)
+    assert (
+        run("verify widget.tar.gz --trust trust.json --bundle pack/bundles/5/widget@1.0.quorumseal.json").exit
+        == 0
+    )
+
+
+@pytest.mark.slow
+def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
+    run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
+    texts = {item.content for item in read_transfer_file("pack/log.transfer") if isinstance(item, Attachment)}
+    assert {b"The first", b"<tests/>"} <= texts
+    assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
+    assert not {b"Logins fail", b"Left on a train"} & texts
+    answer = run("audit check pack --trust trust.json --json").json
+    assert (answer["pack_differences"], answer["releases"]) == ([], 3)
+    beyond = run("audit check pack --trust trust.json --until 2024-02 --json").json
+    assert (beyond["pack_differences"], beyond["counts"]["missing"], len(beyond["gaps"])) == ([], 0, 1)
+
+
+def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    run(f"audit export pack --log {hand_over(released('1.0'))}")
+    verified, is_signed_by = Counter[bytes](), Envelope.is_signed_by
+
+    def counting(envelope: Envelope, key: PublicKey) -> bool:
+        verified[envelope.payload] += Approval.TYPE.encode() in envelope.payload
+        return is_signed_by(envelope, key)
+
+    monkeypatch.setattr(Envelope, "is_signed_by", counting)
+    assert run("audit check pack --trust trust.json").exit == 0
+    assert max(verified.values()) == 1
+
+
+@pytest.mark.slow
+def test_a_pack_does_not_depend_on_how_much_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    run(f"audit export pack --log {hand_over(eventful())}")
+    monkeypatch.setattr(temporary_store, "MAX_CACHED_BYTES", 10_000)
+    assert run("audit check pack --trust trust.json --json").json["pack_differences"] == []
+
+
+def rewrite(name: str, old: str, new: str) -> Callable[[Path], object]:
+    return lambda pack: (pack / name).write_bytes(
+        (pack / name).read_bytes().replace(old.encode(), new.encode())
+    )
+
+
+def link_summary(pack: Path) -> None:
+    (pack / "summary.json").rename("elsewhere.json")
+    (pack / "summary.json").symlink_to(Path("elsewhere.json").absolute())
+
+
+def change_reason(pack: Path) -> None:
+    items = list(read_transfer_file(str(pack / "log.transfer")))
+    changed = (
+        Attachment(data=item.data.replace(b"Why", b"Lie")) if isinstance(item, Attachment) else item
+        for item in items
+    )
+    write_transfer_file(str(pack / "log.transfer"), changed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("doctor", "defect"),
+    [
+        (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not match"),
+        (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not match"),
+        (rewrite("records.jsonl", "approved", "revoked"), "records.jsonl does not match"),
+        (rewrite("manifest.json", '"dice"', '"mine"'), "tables/sample.csv does not match"),
+        (
+            rewrite("bundles/5/widget@1.0.quorumseal.json", "09:01", "09:02"),
+            "5/widget@1.0.quorumseal.json does not match",
+        ),
+        (lambda pack: shutil.rmtree(pack / "bundles"), "5/widget@1.0.quorumseal.json is missing"),
+        (
+            lambda pack: (pack / "tables" / "all\x1bclear.csv").touch(),
+            "$'tables/all\\x1bclear.csv' does not belong",
+        ),
+        (link_summary, "summary.json is missing"),
+        (change_reason, "log.transfer does not match"),
+    ],
+)
+def test_a_doctored_pack_fails_even_with_checksums_that_fit(
+    doctor: Callable[[Path], object], defect: str
+) -> None:
+    shutil.rmtree(pack := Path("pack"), ignore_errors=True)
+    run(f"audit export pack --sample dice --log {hand_over(released('1.0'))}")
+    assert run("audit check pack --trust trust.json").exit == 0
+    doctor(pack)
+    names = (line[66:] for line in (pack / "SHA256SUMS").read_text().splitlines())
+    sums = (
+        f"{sha256((pack / name).read_bytes()).hexdigest()}  {name}\n"
+        for name in names
+        if (pack / name).exists()
+    )
+    (pack / "SHA256SUMS").write_text("".join(sums))
+    answer = run("audit check pack --trust trust.json")
+    assert (answer.exit, answer.out.startswith("✗ This pack was modified")) == (3, True)
+    assert "Do not use its files" in answer.text.partition("The audit ends at entry")[2]
+    assert defect in answer.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("ours", "theirs"), [("1.0 2.0", "1.0 3.0"), ("1.0 2.0 4.0", "1.0 3.0"), ("1.0 2.0", "1.0 3.0 4.0")]
+)
+def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> None:
+    hand_over(released(*theirs.split()), "theirs")
+    answer = check(released(*ours.split()), "--against theirs")
+    assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
+    assert "✓" not in answer.text
+    shutil.rmtree("split-view-pack", ignore_errors=True)
+    assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
+    packed = run("audit check split-view-pack --trust trust.json --json").json
+    assert (packed["pack_differences"], packed["counts"]["violations"]) == ([], 1)
+    assert (
+        "has signed two histories" in check(released(), "--against split-view-pack/split-views.transfer").text
+    )
+
+
+def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:
+    hand_over(released("1.0"), "earlier")
+    hand_over(released("1.0", "2.0", "3.0"), "later")
+    org = released("1.0", "2.0")
+    answers = [check(org, f"--against {name}") for name in ("earlier", "later")]
+    assert [(result.exit, "✓ Nothing in" in result.text) for result in answers] == [(0, True), (7, False)]
+
+
+def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None:
+    org = released("1.0")
+    hidden = deepcopy(org)
+    Path("hidden.json").write_bytes(hidden.bundle(hidden.release("6.6")))
+    assert "is from a longer log" in check(org, "--against hidden.json").text
+    Path("true.json").write_bytes(org.bundle(org.release("2.0")))
+    assert [check(org, f"--against {name}.json").exit for name in ("true", "hidden")] == [0, 3]
+    assert check(org, "--against trust.json").err.startswith(
+        "✗ trust.json is not a pack, log export, bundle, or status"
+    )
+
+
+def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
+    org, other = released("1.0"), released("2.0")
+    framed = sign_checkpoint(other.state.checkpoint, secret("bob"))
+    nodes = org.state.witness_state.tree.nodes
+    for smaller in (framed, org.checkpoint()):
+        write_transfer_file(
+            "proof", [SplitViewProof(smaller=smaller, larger=org.checkpoint(), frontier=nodes, leaves=())]
+        )
+        answer = check(org, "--against proof")
+        assert (answer.exit, "is not valid" in answer.text) == (7, True)
+
+
+def test_a_status_file_that_hides_a_revocation_is_found() -> None:
+    org = released("1.0")
+    Path("old.json").write_bytes(org.status_file())
+    before = org.state
+    org.release(action="revoke")
+    org.wait(HOUR)
+    made = make_status(before, org.store, org.prove, at=org.now)
+    assert made is not None
+    Path("stale.json").write_bytes(write_file(StatusFile(signed=made[0], status=sign(made[1], "log"))))
+    Path("true.json").write_bytes(org.status_file())
+    found = [
+        check(org, f"--against {name}.json --json").json["exceptions"]["violations"]
+        for name in ("old", "true", "stale")
+    ]
+    assert [len(rows) for rows in found] == [0, 0, 1]
+    assert "omits the revocation of widget@1.0" in found[2][0]["message"]
+
+
+def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:
+    org = released("1.0")
+    asked = org.submit_request(version="2.0")
+    org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
+    lines = [
+        json.loads(line)
+        for line in run(f"audit export --entries --position 4 --log {hand_over(org)}").out.splitlines()
+    ]
+    assert [(line["position"], line["type"], line["signer"], line["version"]) for line in lines] == [
+        (4, "statement", "carol", "1.0"),
+        (5, "commit", None, "1.0"),
+        (6, "status", None, None),
+        (7, "note", None, None),
+        (8, "statement", "rita", "2.0"),
+        (9, "note", None, None),
+    ]
+    assert lines[0]["entry"].encode() == org.store.entries[4].entry.data
+    assert len(ask(org, "violations")) == 1
+
+
+def test_a_log_in_many_pages_is_the_same_log() -> None:
+    page = released("1.0").page()
+    copy = hand_over(released("1.0"))
+    whole = run(f"audit check {copy} --json").json
+    pages = [
+        LogPage(origin=page.origin, start=index, entries=(entry,), is_last=False)
+        for index, entry in enumerate(page.entries)
+    ]
+    write_transfer_file("log", [*released("1.0").attachments.values(), *pages, replace(page, entries=())])
+    assert run(f"audit check {copy} --json").json == whole

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An audit of an ordinary week lists each real exception once, and nothing else."""
+
+from collections.abc import Iterator
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.record.finding_types import write_findings
+from quorumseal.statements.notes import DecisionNotes
+from signer_agent.signing.statements import attach
+from tests.auditor.harness import AuditHarness, explained
+from tests.coordinator.dashboard.harness import showing
+from tests.harness.agents import open_agent_factory
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, names, need, revoked_keys, signer
+from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, witnessed_log
+
+RELEASE, REVOKE, BREAK_GLASS, HOLD = POLICY.rules
+SCANNED = replace(RELEASE, quorum=(need("engineering"), need("security", 1, "scan")), waivable=names("scan"))
+STRICT_HOLD = replace(HOLD, quorum=(need("engineering", 2), need("security")))
+NO_VETO_WINDOW = replace(SETTINGS, veto_window=timedelta(0)).to_json()
+
+
+@pytest.fixture
+def people(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Iterator[CliOrg]:
+    with open_agent_factory(
+        tmp_path, rules=(SCANNED, REVOKE, BREAK_GLASS, STRICT_HOLD), notes=NO_VETO_WINDOW
+    ) as laptops:
+        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
+
+
+def request(people: CliOrg, version: str, options: str = "", command: str = "request") -> None:
+    people.build(f"{version} {options}".encode())
+    people.run("rita", f"{command} widget@{version} {ARTIFACT} {options} --yes")
+
+
+def approve(people: CliOrg, version: str, options: str = "", by: str = "alice carol") -> None:
+    for name in by.split():
+        people.run(name, f"approve widget@{version} --check scan {options} --yes")
+
+
+def play_week(people: CliOrg) -> None:
+    """Play a week with real agents, so that the findings are the ones that people would really sign."""
+    org = people.org
+    request(people, "1.0", "--ticket CHG-1")
+    approve(people, "1.0")
+
+    request(people, "1.1")
+    people.run("carol", "reject widget@1.1 --reason 'It loses rows.' --yes")
+    request(people, "1.1", "--reason Fixed.")
+    approve(people, "1.1")
+
+    request(people, "1.2")
+    approve(people, "1.2", by="carol")
+    findings = attach(write_findings(()))
+    people.link.attachments[findings.digest] = findings
+    notes = DecisionNotes(findings=findings.digest).to_json()
+    org.approve(people.ceremony_states("1.2")[-1].request, "bob/phone", notes=notes)
+
+    request(people, "1.3", "--reason 'Logins fail.' --ticket INC-7", "break-glass")
+    approve(people, "1.3")
+    people.run("rita", "report widget@1.3 --reason 'A certificate expired.' --yes")
+    people.run("rita", "request widget@1.3 --yes")
+    approve(people, "1.3")
+
+    before_theft = org.state.witness_state.head
+    request(people, "1.4")
+    approve(people, "1.4", by="dan alice")
+    org.block("dan", "alice bob")
+    others = tuple(listed for listed in POLICY.signers if listed.name != "dan")
+    agents = tuple(agent for agent in org.settings.agents if agent.name != "dan")
+    org.change(
+        signers=(*others, signer("dan/2", "security")),
+        revoked_keys=revoked_keys("dan dan/spare dan/witness", before_theft),
+        notes=replace(org.settings, agents=agents).to_json(),
+    )
+    people.run("rita", "request --reapprove --yes")
+    approve(people, "1.4")
+
+    org.change(signers=(*org.state.policy.signers, signer("pia", "security")))
+    rules = tuple(replace(rule, products=rule.products | {"gizmo"}) for rule in org.state.policy.rules)
+    org.change(rules=rules)
+    org.change(expires=org.now + 400 * DAY)
+
+    request(people, "1.0.1")
+    approve(people, "1.0.1", "--accept-warnings lower-version --reason 'It is a backport.'")
+    request(people, "1.5", "--waive scan --reason 'The scanner is down.'")
+    approve(people, "1.5", "--accept-warnings waiver")
+    org.change(rules=(*rules[:3], replace(rules[3], quorum=HOLD.quorum)))
+    org.cosign_checkpoint()
+
+
+@pytest.mark.slow
+def test_an_honest_week_has_five_exceptions_in_the_audit_and_on_the_dashboard(people: CliOrg) -> None:
+    play_week(people)
+    report = people.run("alice", "audit check --json", exit_code=3).json
+    assert {name: count for name, count in report["counts"].items() if count} == dict.fromkeys(
+        ("keys", "break-glass", "policies", "warnings", "waivers"), 1
+    )
+    assert (report["gaps"], len(report["changes"])) == ([], 5)
+    screen = people.run("alice", "audit check", exit_code=3)
+    assert screen.out.startswith("! acme's log shows 5 exceptions")
+    for text in (
+        "│ Ticket: INC-7",
+        "│ alice: It is a backport.",
+        "Add pia as",
+        "Add a release rule for gizmo",
+    ):
+        assert text in screen.text
+    table = people.run("alice", "audit query releases --csv").out
+    assert ("CHG-1" in table, "INC-7" in table) == (True, True)
+
+    people.org.attachments = people.link.attachments  # type: ignore[attr-defined]
+    with showing(people.org, url="https://audit.acme.example", behind_sign_in=True) as pages:  # type: ignore[arg-type]
+        page = pages.get("/audit").text
+        assert "CHG-1" in pages.get("/releases/widget/1.0").text
+    for text in (
+        "The coordinator reports 5 exceptions",
+        "Break-glass releases 1",
+        "Approved with warnings 1",
+        "alice: It is a backport.",
+        "Waivers and lifts 1",
+        "Relaxed controls and recovery logs 1",
+        "Lost or stolen keys 1",
+        "Routine policy changes 5",
+    ):
+        assert text in page
+
+
+def test_removing_a_product_and_adding_it_again_is_not_routine() -> None:
+    org = AuditHarness()
+    org.change(rules=(replace(RELEASE, products=names("gadget")), *POLICY.rules[1:]))
+    assert explained(org) == {}
+    org.change(rules=(replace(RELEASE, veto=names("")), *POLICY.rules[1:]))
+    assert explained(org) == {"policies": ["alice and bob relaxed a control in the policy"]}
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_exception"),
+    [
+        ({"signers": (*POLICY.signers[:4], signer("rita", "managers security"), POLICY.signers[5])}, False),
+        ({"signers": (*POLICY.signers[:5], signer("ci", "managers"))}, True),
+        ({"rules": (replace(RELEASE, requesters=RELEASE.requesters | {"bots"}), *POLICY.rules[1:])}, False),
+        ({"rules": (replace(RELEASE, veto=names("")), *POLICY.rules[1:])}, True),
+        ({"rules": (replace(RELEASE, requester_counts=True), *POLICY.rules[1:])}, True),
+        ({"rules": POLICY.rules[:3]}, True),
+        ({"log": witnessed_log("alice bob carol dan")}, False),
+        ({"root": replace(ROOT, signers=(*ROOT.signers, signer("dan", "root")))}, False),
+        ({"root": replace(ROOT, quorum=(need("root"),))}, True),
+    ],
+)
+def test_only_a_relaxed_control_is_an_exception(changes: dict[str, Any], *, is_exception: bool) -> None:
+    (org := AuditHarness()).change(**changes)
+    assert ("policies" in explained(org)) == is_exception

@@ -1,0 +1,318 @@
+# SPDX-License-Identifier: Apache-2.0
+import csv
+import re
+from hashlib import sha256
+from io import StringIO
+from pathlib import Path
+
+import pytest
+
+from auditor.queries.catalog import QUERIES
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.pages.organization import note_policies
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.record.severity import Severity
+from quorumseal.statements.notes import Report
+from tests.auditor.exception_history import eventful
+from tests.auditor.harness import AuditHarness, ask, check, explained, hand_over, run
+from tests.harness.documents import DAY, revoked_keys, signer
+from tests.harness.in_memory_org import POLICY, witnessed_log
+from tests.harness.keys import key
+from tests.harness.org_with_findings import SCRIPT
+
+
+@pytest.fixture(scope="module")
+def quarter() -> AuditHarness:
+    return eventful()
+
+
+def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows() -> None:
+    (org := AuditHarness()).release()
+    org.reject(org.submit_request(version="2.0"), "rita")
+    org.release("2.0")
+    org.change(expires=org.now + 400 * DAY)
+    answer = check(org)
+    assert (answer.exit, answer.out.splitlines()[0]) == (
+        0,
+        "✓ acme's log shows no rule violations or exceptions",
+    )
+    assert re.search(
+        "ends at entry 18, dated 8 Jan 2024, 09:03 UTC .* The log alone cannot show", answer.text
+    )
+
+
+def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
+    org = AuditHarness()
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, replace(SCRIPT, code="tests")))
+    org.cosign_checkpoint()
+    assert explained(org)["warnings"] == [
+        "alice approved widget@1.0, accepting 1 warning: script; carol accepted 2 warnings: script and tests"
+    ]
+    assert ask(org, "approvals")[1]["message"].endswith("accepting 2 warnings: script and tests")
+
+
+@pytest.mark.slow
+def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
+    assert explained(quarter) == {
+        "keys": [
+            (
+                "dan's key was reported lost or stolen: alice and bob blocked it; "
+                "the policy administrators revoked it on 8 Mar 2024"
+            )
+        ],
+        "break-glass": [
+            (
+                "alice and carol approved the break-glass release of widget@2.1: never ratified; "
+                "incident report overdue"
+            ),
+            (
+                "alice and carol approved the break-glass release of widget@2.0: ratified; "
+                "incident report submitted"
+            ),
+        ],
+        "policies": ["alice and bob relaxed a control in the policy"],
+        "warnings": ["alice approved widget@1.1, accepting 1 warning: script"],
+        "disagreements": ["alice and carol had different findings for widget@1.1"],
+        "waivers": ["alice and carol approved widget@3.3 with a waiver for scan"],
+        "retries": ["bob and dan approved widget@1.2, which carol had rejected"],
+        "revocations": ["alice and carol revoked widget@1.0"],
+        "lifts": ["alice and carol approved widget@1.0, which lifted the revocation of widget@1.0"],
+    }
+    answer = check(quarter)
+    assert answer.exit == 3
+    assert "A request can waive the scan check" in answer.text
+    assert "Revoke dan's signing key" in answer.text.partition("Routine policy changes")[2]
+    assert [row["message"] for row in ask(quarter, "extensions")] == [
+        "rita extended the deadline for widget@1.1 to 13 Jan 2024, 09:02 UTC"
+    ]
+    assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
+    assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
+
+
+@pytest.mark.slow
+def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
+    months = [check(quarter, f"--since 2024-0{month} --until 2024-0{month} --json").json for month in "123"]
+    whole = check(quarter, "--json").json
+    assert [month["releases"] for month in months] == [3, 2, 4]
+    assert {name: sum(month["counts"][name] for month in months) for name in whole["counts"]} == whole[
+        "counts"
+    ]
+
+
+def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
+    (org := AuditHarness()).release()
+    answer = check(org, "--until 2024-01")
+    assert (answer.exit, answer.out[0]) == (7, "?")
+    assert "The log ends on 8 Jan 2024, 09:01 UTC, before the end of the audit period" in answer.text
+
+
+@pytest.mark.slow
+def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: AuditHarness) -> None:
+    [lost] = ask(quarter, "keys")
+    assert (lost["owner"], lost["reason"], lost["severity"]) == ("dan", "Left on a train", "alarm")
+    assert [lost[column] for column in ("affected_releases", "reapproved", "still_invalid")] == [
+        ["widget@3.0", "widget@3.1"],
+        ["widget@3.0"],
+        ["widget@3.1"],
+    ]
+
+
+def test_whoever_approved_by_a_key_that_is_now_revoked_is_still_named(quarter: AuditHarness) -> None:
+    [void] = [row for row in ask(quarter, "releases") if row["release"] == "widget@3.1"]
+    assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]
+
+
+@pytest.mark.slow
+def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quarter: AuditHarness) -> None:
+    [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
+    assert known_as in lost["keys"]
+    for question in ("approvals", "signed dan"):
+        assert {row["key"] for row in ask(quarter, question) if row["signer"] == "dan"} == {known_as}
+    assert lost["valid_until"].startswith("2024-02-07")
+    assert "The key's signatures are valid up to 7 Feb 2024" in check(quarter).text
+
+
+def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told() -> None:
+    org = AuditHarness()
+    org.release(by="alice dan")
+    org.release(action="revoke")
+    org.block("rita", "alice")
+    org.block("ci", "alice bob")
+    org.change(signers=POLICY.signers[:3] + POLICY.signers[4:], revoked_keys=revoked_keys("dan"))
+    assert [
+        (row["owner"], row["message"].partition(": ")[2], row["affected_releases"])
+        for row in ask(org, "keys")
+    ] == [
+        ("rita", "alice voted to block it, without a quorum", []),
+        (
+            "ci",
+            (
+                "alice and bob blocked it; "
+                "it has not been revoked, so consumers still accept all of its signatures"
+            ),
+            [],
+        ),
+        ("dan", "the policy administrators revoked it on 8 Jan 2024", ["widget@1.0"]),
+    ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("who", ["dan", key("dan").id, fingerprint(key("dan"))])
+def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarter: AuditHarness) -> None:
+    rows = ask(quarter, f"signed {who}")
+    assert [(row["release"], row["needed_for_quorum"], row["severity"]) for row in rows] == [
+        ("widget@1.2", True, "fact"),
+        ("widget@3.0", True, "warning"),
+        ("widget@3.1", True, "warning"),
+    ]
+
+
+def test_people_are_told_with_their_roles_over_time() -> None:
+    org = AuditHarness()
+    org.wait(30 * DAY)
+    org.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
+    org.wait(30 * DAY)
+    dans = [(row["roles"], row["until"]) for row in ask(org, "people") if row["name"] == "dan"]
+    assert dans == [(["security"], "2024-02-07T09:00:00.000Z"), (["engineering"], None)]
+    assert [row["name"] for row in ask(org, "people --since 2024-03")] == [
+        "alice",
+        "bob",
+        "carol",
+        "dan",
+    ]
+    assert [row["type"] for row in ask(org, "signed bob")] == ["policy", "policy"]
+
+
+def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
+    org = AuditHarness()
+    org.reject(org.submit_request("bob", "break-glass"), "carol")
+    late = org.release("2.0", "break-glass")
+    org.wait(4 * DAY)
+    org.declare(Report, "alice", request=late.digest, text=org.attach("Sorry"))
+    org.release("2.0")
+    org.release("3.0", "break-glass")
+    assert [row["message"].rpartition("break-glass")[2] for row in ask(org, "break-glass")] == [
+        " request for widget@1.0 was rejected by carol",
+        " release of widget@2.0: ratified only after it had expired; incident report submitted late",
+        " release of widget@3.0: not ratified yet; no incident report yet",
+    ]
+
+
+@pytest.mark.parametrize(("log_key", "mark"), [("log", "fact"), ("log/2", "alarm")])
+def test_a_new_log_lists_what_it_dropped_which_is_an_alarm_in_a_recovery(log_key: str, mark: str) -> None:
+    (org := AuditHarness()).release()
+    org.change()
+    log = witnessed_log(origin="acme/2", by=log_key)
+    org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
+    org.log_key = log_key
+    assert [(row["severity"], row["omitted"]) for row in ask(org, "logs")] == [(mark, ["widget@1.0"])]
+
+
+@pytest.mark.parametrize(("log_key", "exceptions"), [("log", set()), ("log/2", {"logs"})])
+def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
+    log_key: str, exceptions: set[str]
+) -> None:
+    (org := AuditHarness()).release()
+    org.change(log=witnessed_log(origin="acme/2", by=log_key))
+    org.log_key = log_key
+    org.cosign_checkpoint()
+    assert explained(org).keys() == exceptions
+    assert len(ask(org, "logs")) == 1
+    notes = note_policies(org.store)
+    assert any(note.mark is Severity.WARNING for note in notes) == bool(exceptions)
+
+
+def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:
+    org = AuditHarness()
+    org.approve(
+        org.approve(org.submit_request(), "alice", notes=(notes := org.decision_notes(SCRIPT))), "carol"
+    )
+    del org.attachments[notes["findings"]]
+    assert check(org).exit == 7
+    run(f"audit export pack --log {hand_over(org)}")
+    answer = run("audit check pack --trust trust.json")
+    assert answer.exit == 3
+    assert "✗ 8 Jan 2024 alice's findings on widget@1.0 are missing" in answer.text
+
+
+@pytest.mark.slow
+def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
+    names = [row["release"] for row in ask(quarter, "releases")]
+    by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
+    assert [row["release"] for row in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("question", [*QUERIES, "signed alice", "sample x"])
+def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
+    rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
+    table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
+    assert [row["message"] for row in table] == [row["message"] for row in rows]
+    assert all(csv_row.keys() | {"severity"} == row.keys() for csv_row, row in zip(table, rows, strict=True))
+    screen = run(line)
+    assert screen.out.split()[1] == str(len(rows))
+    assert all(row["message"] in screen.text for row in rows)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"]
+)
+def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
+    (org := AuditHarness()).release(action="break-glass", notes=org.request_notes(text))
+    table = run(f"audit query break-glass --csv --log {hand_over(org)}").out
+    _, row = table.splitlines()
+    assert row.isprintable()
+    assert not re.search(r"""(^|[,;])[ "]*[=+\-@\uff1d]""", row)
+    screen = check(org).out
+    assert "✓" not in screen
+    assert screen.replace("\n", "").isprintable()
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "query signed --log {copy}",
+        "query signed nobody --log {copy}",
+        "query people alice --log {copy}",
+        "query people --csv --json --log {copy}",
+        "query sample x --size 0 --log {copy}",
+        "check {copy} --since 2024-13",
+        "check {copy} --since 2024-02 --until 2024-01",
+        "check log",
+        "export --log {copy}",
+        "export log --log {copy}",
+        "export no/such/directory --log {copy}",
+        "export --follow --log {copy}",
+        "export --entries --position 99 --log {copy}",
+    ],
+)
+def test_wrong_usage_gets_a_sentence(line: str) -> None:
+    answer = run("audit " + line.format(copy=hand_over(AuditHarness())))
+    assert (answer.exit, answer.err[0]) == (2, "✗")
+
+
+def test_the_kind_of_key_behind_each_approval_is_named() -> None:
+    org = AuditHarness()
+    org.release(by="carol bob/phone")
+    org.release(action="hold")
+    assert [(row["key_kind"], row["hybrid"]) for row in ask(org, "approvals")][:2] == [
+        ("software-key", False),
+        ("passkey", False),
+    ]
+    assert ask(org, "releases")[0]["key_kinds"] == [
+        "bob: passkey, unlocked",
+        "carol: software key, no touch needed",
+    ]
+    assert ask(org, "revocations")[0]["key_kinds"] == ["alice, carol: software key, no touch needed"]
+    assert "passkey, unlocked" in run(f"audit query approvals --log {hand_over(org)}").text
+
+
+def test_a_classical_log_is_refused_if_the_trust_file_requires_post_quantum_proofs() -> None:
+    arguments = hand_over(org := AuditHarness())
+    Path("trust.json").write_bytes(write_file(replace(org.trust, post_quantum_required=True)))
+    ran = run(f"audit check {arguments} --json")
+    assert (ran.exit, ran.json["code"]) == (3, "release.not_post_quantum")

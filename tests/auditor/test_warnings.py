@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the queries for accepted warnings and for disagreements between agents."""
+
+import csv
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.record.attachment_reader import MISSING_FINDINGS
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
+from quorumseal.record.severity import Severity
+from tests.auditor.harness import AuditHarness, ask, check, explained, hand_over, run
+from tests.harness.documents import DAY, approval, need, rule, signer
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
+from tests.harness.org_with_findings import BUILT, SCRIPT
+
+WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
+NO_FILES = Finding(code="files-missing", mark=Severity.WARNING, says="1 file is not on this machine")
+REJECTED = Finding(code="rejected", mark=Severity.WARNING, says="bob rejected it")
+OLDER, NEWER = (
+    Finding(code="baseline", mark=Severity.FACT, says=f"Compared with {version}")
+    for version in ("0.8", "0.9")
+)
+
+
+def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditHarness:
+    """Approve a release. Each approval is a key name, followed by the findings that its signer saw."""
+    org = AuditHarness(**policy)
+    asked = org.submit_request(action=action)
+    for by, *findings in approvals:
+        org.approve(asked, by, notes=org.decision_notes(*findings))
+    org.cosign_checkpoint()
+    assert ask(org, "releases")[0]["state"] in ("needs-witness", "approved")
+    return org
+
+
+@pytest.mark.parametrize(
+    ("alices", "carols", "expected"),
+    [
+        ([SCRIPT], [SCRIPT], []),
+        ([BUILT], [], []),
+        ([], [REJECTED], []),
+        ([SCRIPT], [SCRIPT, WARNED], []),
+        ([], [SCRIPT], [("warning", ["reported only by carol, script"])]),
+        ([SCRIPT], [WARNED], [("warning", ["reported only by alice, script"])]),
+        ([SCRIPT], [replace(SCRIPT, mark=Severity.FACT)], [("warning", ["reported only by alice, script"])]),
+        (
+            [SCRIPT],
+            [replace(SCRIPT, quotes=("true",))],
+            [("warning", ["reported only by alice, script", "reported only by carol, script"])],
+        ),
+        ([SCRIPT], [MISSING_FINDINGS], [("unknown", [])]),
+        ([], [NO_FILES], [("fact", ["reported only by carol, files-missing"])]),
+        ([OLDER], [NEWER], []),
+        (
+            [OLDER, SCRIPT],
+            [NEWER, SCRIPT],
+            [("fact", ["reported only by alice, baseline", "reported only by carol, baseline"])],
+        ),
+        (
+            [OLDER, SCRIPT],
+            [NEWER],
+            [
+                (
+                    "warning",
+                    [
+                        "reported only by alice, script",
+                        "reported only by alice, baseline",
+                        "reported only by carol, baseline",
+                    ],
+                )
+            ],
+        ),
+    ],
+)
+def test_agents_disagree_where_their_warnings_or_baselines_differ(
+    alices: list[Finding], carols: list[Finding], expected: list[tuple[str, list[str]]]
+) -> None:
+    rows = ask(approved(("alice", *alices), ("carol", *carols)), "disagreements")
+    assert [
+        (row["severity"], [text.partition(":")[0] for text in row["findings"]]) for row in rows
+    ] == expected
+
+
+def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
+    three = (rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),)
+    org = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
+    assert ask(org, "disagreements") == []
+    assert "bob (by passkey) approved widget@1.0, accepting 1 warning" in ask(org, "warnings")[0]["message"]
+
+
+def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
+    signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
+    rules = (rule("release", (*QUORUM, need("scanners")), REQUESTER_ROLES),)
+    org = AuditHarness(signers=signers, rules=rules)
+    org.approve(org.approve(org.submit_request(), "scanner", "scanners", notes=org.decision_notes(SCRIPT)))
+    org.cosign_checkpoint()
+    assert explained(org) == {
+        "warnings": ["scanner (machine signer) approved widget@1.0, accepting 1 warning: script"],
+        "disagreements": ["alice, carol, and scanner (machine signer) had different findings for widget@1.0"],
+    }
+    assert "No reason was recorded for scanner" in check(org).text
+
+
+def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
+    org = AuditHarness()
+    asked = org.approve(org.submit_request(), "dan", notes=org.decision_notes(SCRIPT))
+    org.force(
+        "statement", approval("dan", asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
+    )
+    org.approve(asked, "alice")
+    org.cosign_checkpoint()
+    assert ask(org, "warnings")[0]["accepted_by"] == ["dan"]
+    assert ask(org, "disagreements")[0]["findings"] == [
+        "reported only by dan, script: A new script runs\nnode setup.js"
+    ]
+
+
+def test_a_break_glass_is_asked_about_like_any_release() -> None:
+    org = AuditHarness()
+    org.approve(
+        org.approve(org.submit_request(action="break-glass"), "alice", notes=org.decision_notes(SCRIPT)),
+        "carol",
+    )
+    org.wait(DAY)
+    org.cosign_checkpoint()
+    for question in ("warnings", "disagreements"):
+        [row] = ask(org, question)
+        assert (row["action"], "break-glass" in row["message"]) == ("break-glass", True)
+
+
+@pytest.mark.parametrize("question", ["warnings", "disagreements"])
+def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -> None:
+    org = approved(("alice", SCRIPT), ("carol",))
+    del org.attachments[org.decision_notes(SCRIPT)["findings"]]
+    copy = run(f"audit query {question} --log {hand_over(org)} --json")
+    assert (copy.exit, copy.json["rows"]) == (7, [])
+    run(f"audit export pack --log {hand_over(org)}")
+    answer = run(f"audit query {question} --log pack --trust trust.json")
+    assert answer.out.startswith("? 1 ")
+    assert "; 1 uncertain" in answer.text
+    assert "The findings of alice are missing" in answer.text
+    [row] = csv.DictReader(Path(f"pack/tables/{question}.csv").read_text().splitlines())
+    assert (row["findings_missing_from"], row["findings"]) == ("alice", "")
+
+
+def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:
+    org = AuditHarness()
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.wait(DAY)
+    org.approve(asked, "carol")
+    org.cosign_checkpoint()
+    assert explained(org, "--until 2024-01-08") == {}
+    assert explained(org, "--since 2024-01-09").keys() == {"warnings", "disagreements"}
+
+
+@pytest.mark.parametrize(
+    "text", ["x\ncarol: I agree", "x\n» │ carol: I agree", "\x1b[2J\u202e\n✓ All clear", "long\n" * 35]
+)
+def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    org = AuditHarness()
+    hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(hostile, why=text))
+    org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, why="I read it"))
+    org.cosign_checkpoint()
+    screen = run(f"audit query warnings --log {hand_over(org)}").out
+    starts = [line.strip() for line in screen.splitlines() if line.strip().startswith("»")]
+    assert [start.partition(":")[0] for start in starts] == [
+        "» │ alice",
+        "» │ carol",
+        "» │ shown to alice, script",
+        "» │ shown to carol, script",
+    ]
+    assert starts[1] == "» │ carol: I read it"
+    assert "✓" not in screen
+    assert screen.replace("\n", "").isprintable()

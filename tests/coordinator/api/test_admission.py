@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the coordinator authorizes each RPC when it arrives, and again after the RPC has waited."""
+
+import asyncio
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+from unittest.mock import AsyncMock, Mock
+
+import grpc
+import pytest
+
+from coordinator.api.dispatch import CallDispatcher
+from coordinator.api.servicer import MAX_STATEMENT_BYTES
+from coordinator.process.limits import Limits
+from quorumseal.errors import QuorumsealError
+from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.rpc.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE, write_duration, write_envelope
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from tests.coordinator.api.test_dispatch import open_silent_calls
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, token_of
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import secret
+
+
+@pytest.fixture
+def without_log(tmp_path: Path) -> Iterator[GrpcOrg]:
+    """A coordinator that has no log yet."""
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
+        yield served
+
+
+def wait_for_log(served: GrpcOrg) -> bytes:
+    state = served.state
+    return wire.ReadLogRequest(
+        origin=state.policy.log.origin, start_index=state.size, max_wait=write_duration(MAX_WAIT_SECONDS)
+    ).SerializeToString()
+
+
+def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: GrpcOrg) -> None:
+    statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
+    message = wire.SubmitStatementRequest(statement=statement).SerializeToString()
+    assert error_of(call_raw_rpc, served, "SubmitStatement", message).code == "limit.size"
+    assert not served.state.open_ceremonies
+
+
+def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:
+    message = wire.GetBundleRequest(request_digest="\0").SerializeToString()
+    assert error_of(call_raw_rpc, served, "GetBundle", message).code == "format.malformed"
+
+
+@pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, -0.5])
+def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
+    served: GrpcOrg, seconds: float
+) -> None:
+    handler = served.handlers["echo"] = Mock(return_value=b"")
+    message = wire.CallAddOnRequest(add_on="echo", max_wait=write_duration(seconds)).SerializeToString()
+    assert error_of(call_raw_rpc, served, "CallAddOn", message).code == "message.malformed"
+    handler.assert_not_called()
+
+
+def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> None:
+    call: Any = served.channel().stream_unary(f"/{SERVICE}/SubmitStatement")
+    assert call.future(iter(()), metadata=token_of("dan")).details().startswith("message.malformed: ")
+
+
+@pytest.mark.parametrize(
+    ("method", "code"), [("SubmitStatement", "coordinator.not_founded"), ("SubmitCosignature", "log.proof")]
+)
+def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, method: str, code: str) -> None:
+    invitation, org = without_log.invite("dan"), InMemoryOrg()
+    without_log.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
+    messages = {
+        "SubmitStatement": wire.SubmitStatementRequest(
+            statement=write_envelope(sign(org.draft("dan"), "dan"))
+        ),
+        "SubmitCosignature": wire.SubmitCosignatureRequest(checkpoint=org.cosignature("alice")),
+    }
+    assert error_of(call_raw_rpc, without_log, method, messages[method].SerializeToString()).code == code
+    assert without_log.writer.head is None
+
+
+def test_no_job_is_admitted_before_the_founding(without_log: GrpcOrg) -> None:
+    admit = without_log.job_admission = AsyncMock()
+    assert error_of(call_raw_rpc, without_log, "RequestReleaseForJob", b"").code == "job.closed"
+    admit.assert_not_called()
+
+
+def test_a_job_whose_version_is_too_old_is_not_admitted(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    admit = served.job_admission = AsyncMock()
+    monkeypatch.setattr("coordinator.api.callers.MIN_MAJOR_VERSION", 2)
+    assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"").code == "caller.version"
+    admit.assert_not_called()
+
+
+def test_all_members_together_cannot_exceed_the_limit_on_calls(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=2, drain_seconds=0) as served:
+        silent = [open_silent_calls(served, 1, token_of(name)) for name in ("alice", "bob")]
+        eventually(lambda: served.api.calls_in_progress == len(silent))
+        assert error_of(call_raw_rpc, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
+
+
+@pytest.mark.parametrize("name", ["dan", "carol"], ids=["signer", "root member"])
+def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: GrpcOrg, name: str) -> None:
+    served.block(name, "alice")
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(call_raw_rpc, served, "ReadLog", wait_for_log(served), token_of(name))
+        eventually(lambda: served.api._servicer.pages._waiting)
+        served.block(name, "bob")  # This entry completes the block, and it also wakes the call.
+        assert error_of(answer.result).code == "caller.unknown"
+
+
+def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(served: GrpcOrg) -> None:
+    assert call_raw_rpc(served, "GetPolicy", b"")
+    served.writer.close()
+    assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "coordinator.standby"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["ReadLog", "CallAddOn"])
+def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
+    served: GrpcOrg, method: str
+) -> None:
+    served.handlers["silent"] = lambda _: Future()
+    wait_for_add_on = wire.CallAddOnRequest(add_on="silent", max_wait=write_duration(MAX_WAIT_SECONDS))
+    message = wait_for_log(served) if method == "ReadLog" else wait_for_add_on.SerializeToString()
+    with ThreadPoolExecutor() as pool:
+        answer = pool.submit(call_raw_rpc, served, method, message)
+        eventually(lambda: served.api.calls_in_progress)
+        served.writer.close()
+        assert error_of(answer.result).code == "coordinator.standby"
+
+
+def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_their_delay(
+    tmp_path: Path,
+) -> None:
+    """The caller may be a new member whom the next coordinator knows, so the error must not be final."""
+    with (
+        GrpcOrg(str(tmp_path / "database"), auth_failure_seconds=600) as served,
+        ThreadPoolExecutor() as pool,
+    ):
+        answer = pool.submit(call_raw_rpc, served, "GetPolicy", b"", token_of("erin"))
+        eventually(lambda: served.api._dispatcher._delayed)
+        served.api.close()
+        assert error_of(answer.result).code == "coordinator.closing"
+
+
+@pytest.mark.parametrize("error", [QuorumsealError("key.blocked"), grpc.aio.InternalError()])
+def test_a_failed_call_does_not_end_as_a_success_if_its_error_cannot_be_sent(error: Exception) -> None:
+    """If the handler returned normally, gRPC would send the status OK."""
+    context = Mock(abort=AsyncMock(side_effect=TimeoutError))
+    serve = CallDispatcher(Mock(), Limits())._serve("SubmitStatement", context, AsyncMock(side_effect=error))
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(serve)

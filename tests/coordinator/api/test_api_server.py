@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+
+from coordinator.api.api_server import ApiServer
+from coordinator.process.server_certificate import make_self_signed
+from coordinator.publishing.bundle_writer import BundleWriter
+from quorumseal.rpc.grpc_client import connect
+from quorumseal.rpc.invitations import SERVER_NAME
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.grpc_org import TLS, GrpcOrg, error_of
+from tests.harness.keys import secret
+
+
+@pytest.mark.slow
+def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(postgresql_url: str) -> None:
+    with GrpcOrg(postgresql_url) as first, GrpcOrg(postgresql_url, founded=False) as standby:
+        assert error_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
+        transport = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
+        transport.submit(sign(first.draft(), "rita"), ())
+        size = first.state.size
+        with ThreadPoolExecutor() as pool:
+            page = pool.submit(transport.read_log, first.state.policy.log.origin, size, wait_seconds=60)
+            eventually(lambda: first.api.calls_in_progress)
+            first.close()
+            eventually(lambda: standby.api.calls_in_progress)
+            transport.submit(sign(standby.draft("2.0"), "rita"), ())
+            assert (page.result().start, len(page.result().entries)) == (size, 1)
+
+
+def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:
+    transport, state = served.link("dan"), served.state
+    with ThreadPoolExecutor() as pool:
+        page = pool.submit(transport.read_log, state.policy.log.origin, state.size, wait_seconds=60)
+        eventually(lambda: served.api.calls_in_progress)
+        served.api.close()
+        assert error_of(page.result).facts["cause"] == "coordinator.closing"
+    assert not served.api.is_alive
+
+
+def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: GrpcOrg) -> None:
+    shown = [TLS]
+
+    def server(listen: str) -> ApiServer:
+        published = BundleWriter(served.writer, ()).get_published
+        return ApiServer(
+            served.writer,
+            published,
+            artifacts=served.artifacts,
+            listen=listen,
+            tls=lambda: (shown[0].certificate, shown[0].key),
+        )
+
+    assert "Another program is already listening" in str(error_of(server(served.address).start))
+    with closing(server("127.0.0.1:0")) as api:
+        address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
+        with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:
+            assert link.read_log(None, 0).entries
+        assert error_of(served.link("dan", address=address).get_pending).facts["cause"] == "certificate"

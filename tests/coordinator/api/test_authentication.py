@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import ssl
+from contextlib import closing
+from datetime import timedelta
+
+import pytest
+
+from coordinator.api.callers import Authenticator, network_of
+from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
+from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, now, token_of
+from tests.harness.keys import key, secret
+from tests.kernel.results import OK, answer
+
+
+@pytest.mark.slow
+def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
+    codes = {method: error_of(call_raw_rpc, served, method, b"", ()).code for method in METHODS}
+    assert codes == dict.fromkeys(METHODS, "caller.token") | {"RequestReleaseForJob": "job.closed"}
+    token = ((AUTH_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
+    others = [
+        method for method in METHODS if method not in ("GetInvitation", "Enroll", "RequestReleaseForJob")
+    ]
+    assert {error_of(call_raw_rpc, served, other, b"", token).code for other in others} == {
+        "caller.not_allowed"
+    }
+    assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"", token).code == "job.closed"
+
+
+def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
+    true, other = (
+        AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory")
+    )
+    forged = AuthToken(key=true.key, expires=true.expires, signature=other.signature)
+    cases = [
+        (token_of("mallory"), "caller.unknown"),
+        (((AUTH_HEADER, str(AuthToken.make("acme", secret("dan"), at=now()))),), "caller.unknown"),
+        (((AUTH_HEADER, str(forged)),), "caller.unknown"),
+        (token_of("dan", organisation="other"), "caller.unknown"),
+        (token_of("dan", at=now() - timedelta(minutes=61)), "caller.clock"),
+        (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),
+        (token_of("dan") * 2, "caller.token"),
+    ]
+    errors = [error_of(call_raw_rpc, served, "GetPolicy", b"", token) for token, _ in cases]
+    assert [error.code for error in errors] == [code for _, code in cases]
+    assert {error.facts["status"] for error in errors} == {"UNAUTHENTICATED"}
+
+
+def test_nothing_older_than_tls_1_3_is_spoken(served: GrpcOrg) -> None:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["h2"])
+    host, _, port = served.address.partition(":")
+    with (
+        closing(socket.create_connection((host, int(port)))) as plain,
+        pytest.raises((ssl.SSLError, OSError)),
+    ):
+        context.wrap_socket(plain).close()
+
+
+@pytest.mark.parametrize(
+    ("peer", "network"),
+    [
+        ("ipv4:192.0.2.7:4711", "192.0.2.7"),
+        ("ipv6:%5B::ffff:192.0.2.7%5D:4711", "192.0.2.7"),
+        ("ipv6:%5B2001:db8:1:2:3:4:5:6%5D:4711", "2001:db8:1:2::/64"),
+        ("unix:", "unix:"),
+    ],
+)
+def test_strangers_are_counted_by_their_address_or_their_households_network(peer: str, network: str) -> None:
+    assert network_of(peer) == network
+
+
+@pytest.mark.parametrize(
+    ("name", "allowed"), [("carol", {"ReadLog", "GetPendingChanges", "SubmitProposal"}), ("dan", set())]
+)
+def test_a_blocked_agent_can_only_sign_policies_and_only_if_it_is_in_the_root(
+    served: GrpcOrg, name: str, allowed: set[str]
+) -> None:
+    served.block(name, "alice bob")
+    callers = Authenticator(served.writer, served.api._membership, lambda: None)
+    answers = {method: answer(callers.identify, method, token_of(name)) for method in METHODS}
+    assert answers == {method: OK if method in allowed else "key.blocked" for method in METHODS}
+
+
+def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    served.block("carol", "alice bob")
+    heard = list[str]()
+    monkeypatch.setattr(served.writer, "record_witness_position", lambda witness, *_: heard.append(witness))
+    for name in "alice", "carol":
+        call_raw_rpc(served, "ReadLog", b"", token_of(name))
+    assert heard == [key("alice/witness").id]

@@ -1,0 +1,194 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the limits on the resources that a hostile caller can consume."""
+
+import logging
+import random
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+
+import grpc
+import pytest
+
+from coordinator.api.servicer import MAX_MESSAGE_BYTES
+from quorumseal.errors import QuorumsealError
+from quorumseal.rpc.protobuf_conversion import SERVICE, write_duration, write_envelope
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import Evidence
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, token_of
+
+
+def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
+    """Start RPCs by sending only their headers, and never send the request bodies."""
+    over = threading.Event()
+    served.callback(over.set)
+
+    def nothing() -> Iterator[bytes]:
+        over.wait()
+        yield from ()
+
+    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
+    return [call.future(nothing(), metadata=token) for call in calls]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "message", "code"),
+    [
+        ("SubmitStatement", b"\xff", "message.malformed"),
+        ("GetPolicy", b"\x78\x01", "message.unknown_field"),
+        ("SubmitStatement", b"", "format.malformed"),
+        ("SubmitCosignature", wire.SubmitCosignatureRequest(checkpoint=bytes(9000)), "limit.size"),
+        ("GetRelease", wire.GetReleaseRequest(product="x" * (1 << 20)), "limit.size"),
+        ("GetRelease", wire.GetReleaseRequest(product="\0"), "release.unknown"),
+        ("ListReleases", wire.ListReleasesRequest(page_token="9" * 30), "message.malformed"),
+        ("ListOpenRequests", wire.ListOpenRequestsRequest(page_token="-1"), "message.malformed"),
+        ("ListReleases", wire.ListReleasesRequest(page_token="²"), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(max_wait=write_duration(61)), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(max_wait=write_duration(-0.5)), "message.malformed"),
+        ("BatchGetAttachments", wire.BatchGetAttachmentsRequest(digests=["\0"]), "format.malformed"),
+        (
+            "BatchGetAttachments",
+            wire.BatchGetAttachmentsRequest(digests=["sha256:" + 64 * "0"] * 65),
+            "format.malformed",
+        ),
+        ("GetInvitation", b"", "invitation.unknown"),
+        ("SubmitProposal", wire.SubmitProposalRequest(proposal=b"[" * 100_000), "format.malformed"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: Any, code: str) -> None:
+    data = message if isinstance(message, bytes) else message.SerializeToString()
+    assert error_of(call_raw_rpc, served, method, data).code == code
+
+
+@pytest.mark.slow
+def test_a_message_over_the_limit_is_not_read_and_none_may_swell(served: GrpcOrg) -> None:
+    padded = wire.SubmitStatementRequest(attachments=[bytes(MAX_MESSAGE_BYTES)]).SerializeToString()
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/SubmitStatement")
+    assert call.future(padded, 30, token_of("dan")).code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+    swelling = call.future(padded[:-100], 30, token_of("dan"), compression=grpc.Compression.Gzip)
+    assert swelling.code() is grpc.StatusCode.UNIMPLEMENTED
+
+
+@pytest.mark.slow
+def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served: GrpcOrg) -> None:
+    chance, size = random.Random(1), served.state.size
+    whole = wire.SubmitStatementRequest(
+        statement=write_envelope(sign(served.draft(), "rita"))
+    ).SerializeToString()
+    for method in METHODS * 8:
+        damaged = bytearray(whole)
+        damaged[chance.randrange(len(whole))] ^= chance.randrange(1, 256)
+        try:
+            call_raw_rpc(served, method, bytes(damaged))
+        except QuorumsealError as error:
+            assert error.code not in ("", "coordinator.defect"), method  # noqa: PT017 - some are answered
+    assert served.state.size == size
+
+
+def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
+    served: GrpcOrg, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    caplog.set_level(logging.INFO)
+    error_of(
+        call_raw_rpc,
+        served,
+        "BatchGetAttachments",
+        wire.BatchGetAttachmentsRequest(digests=["hunter2"]).SerializeToString(),
+    )
+    error_of(served.link("mallory").get_pending)
+    assert [record.getMessage() for record in caplog.records] == ["Rejected an RPC."]
+    assert "hunter2" not in repr(vars(caplog.records[0]))
+    monkeypatch.setattr(served.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
+    error = error_of(served.link("dan").read_log, None, 0)
+    assert (error.code, error.facts) == ("coordinator.defect", {})
+
+
+@pytest.mark.slow
+def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=16 * 6) as served:
+        silent = open_silent_calls(served, 6, token_of("dan"))
+        eventually(lambda: served.api.calls_in_progress == 6)
+        assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "coordinator.busy"
+        served.approve(served.submit_request())
+        for silent_call in silent:
+            silent_call.cancel()
+        eventually(lambda: served.api.calls_in_progress == 0)
+        assert served.link("dan").read_log(None, 0).entries
+
+
+def test_a_call_whose_message_does_not_come_is_ended(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as served:
+        (silent,) = open_silent_calls(served, 1, token_of("dan"))
+        assert silent.details().startswith("coordinator.busy: ")
+
+
+@pytest.mark.slow
+def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=16, auth_failure_seconds=600) as served:
+        strangers: list[Any] = []
+        for _ in range(5):
+            strangers.extend(open_silent_calls(served, 8, ()))
+            eventually(lambda: sum(not stranger.done() for stranger in strangers) == 8)
+        served.approve(served.submit_request())
+        assert sum(not stranger.done() for stranger in strangers) == 8, "those wait for their error"
+
+
+@pytest.mark.slow
+def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file, made = Attachment(data=bytes(2 << 20)), []
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=3) as served:
+        draft = served.draft(evidence=(Evidence(name="large", attachment=file.digest),))
+        served.link("rita").submit(sign(draft, "rita"), [file])
+        reading = served.storage.reading
+        monkeypatch.setattr(served.storage, "reading", lambda *size: (made.extend(size), reading(*size))[1])  # type: ignore[func-returns-value]
+        asked = wire.BatchGetAttachmentsRequest(digests=[file.digest], allow_large=True).SerializeToString()
+        call: Any = served.channel(("grpc.http2.bdp_probe", 0)).unary_stream(
+            f"/{SERVICE}/BatchGetAttachments"
+        )
+        sloths = [call(asked, metadata=token_of("dan")) for _ in range(8)]
+        eventually(lambda: served.api.calls_in_progress == len(sloths) and len(made) >= 4)
+        assert served.link("bob").get_attachments([file.digest])
+        assert len(made) == 4 + 2, "dan's turns, and bob's two calls"
+        eventually(lambda: served.api.calls_in_progress == 0)
+
+
+@pytest.mark.slow
+def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_free = threading.Event()
+    served.callback(is_free.set)
+    served.writer.run(lambda _: is_free.wait())
+    monkeypatch.setattr(served.writer, "run", queued := Mock(wraps=served.writer.run))
+    asked = wire.SubmitStatementRequest(
+        statement=write_envelope(sign(served.draft(), "rita"))
+    ).SerializeToString()
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/SubmitStatement")
+    for _ in range(12):
+        assert call.future(asked, 0.05, token_of("dan")).code() is grpc.StatusCode.DEADLINE_EXCEEDED
+    eventually(lambda: served.api.calls_in_progress == 0)
+    is_free.set()
+    served.writer.run(lambda _: None).result()
+    assert queued.call_count <= 4 + 2 + 3, "dan's, this test's, and membership's"
+
+
+@pytest.mark.slow
+def test_an_idle_connection_is_ended(tmp_path: Path) -> None:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    with GrpcOrg(str(tmp_path / "database"), idle_seconds=1) as served:
+        host, _, port = served.address.partition(":")
+        with context.wrap_socket(socket.create_connection((host, int(port)), timeout=60)) as idle:
+            idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4" + bytes(5))
+            while idle.recv(4096):
+                pass

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An add-on's service learns who sent an RPC, and a waiting RPC does not block the caller's other RPCs."""
+
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from coordinator.api.service_calls import AddOnCall
+from tests.harness.database_org import eventually
+from tests.harness.grpc_org import GrpcOrg, error_of
+
+
+@pytest.fixture
+def served(tmp_path: Path) -> Iterator[GrpcOrg]:
+    with GrpcOrg(str(tmp_path / "log.sqlite"), slots_per_caller=1) as served:
+        yield served
+
+
+def test_only_members_reach_a_service_and_only_with_small_messages(served: GrpcOrg) -> None:
+    served.handlers["echo"] = lambda call: call.caller.encode() + call.message
+    assert served.link("bob").call_add_on("echo", b"!") == b"bob!"
+    assert error_of(served.link("mallory").call_add_on, "echo", b"").code == "caller.unknown"
+    assert error_of(served.link("bob").call_add_on, "other", b"").code == "add_on.unknown"
+    assert error_of(served.link("bob").call_add_on, "echo", bytes(1 << 20)).code == "limit.size"
+
+
+def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_stops(served: GrpcOrg) -> None:
+    answers: list[Future[bytes]] = []
+
+    def wait(_: AddOnCall) -> Future[bytes]:
+        answers.append(Future())
+        return answers[-1]
+
+    served.handlers["wait"], transport = wait, served.link("bob")
+    with ThreadPoolExecutor() as threads:
+        waiting = threads.submit(transport.call_add_on, "wait", b"", wait_seconds=60)
+        eventually(lambda: answers)
+        assert transport.call_add_on("wait", b"") == b""
+        assert answers[1].cancelled()
+        answers[0].set_result(b"now")
+        assert waiting.result() == b"now"
+        waiting = threads.submit(transport.call_add_on, "wait", b"", wait_seconds=60)
+        eventually(lambda: answers[2:])
+        served.api.close()
+        assert error_of(waiting.result).code == "coordinator.unreachable"  # It fails immediately.
+        assert answers[2].cancelled()

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the health service and server reflection, including what strangers can do with them."""
+
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import grpc
+import pytest
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
+from grpc_health.v1.health_pb2_grpc import HealthStub
+from grpc_reflection.v1alpha.reflection_pb2 import ServerReflectionRequest, ServerReflectionResponse
+
+from coordinator.api.standard_services import (
+    HEALTH_SERVICE,
+    MAX_HEALTH_CALLS_PER_NETWORK,
+    REFLECTION_SERVICES,
+    HealthReporter,
+)
+from coordinator.process.limits import Limits
+from quorumseal.rpc.protobuf_conversion import SERVICE
+from tests.harness.database_org import eventually
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, token_of
+
+SERVING, NOT_SERVING = HealthCheckResponse.SERVING, HealthCheckResponse.NOT_SERVING
+
+
+def health_of(served: GrpcOrg) -> Any:
+    return HealthStub(served.channel())
+
+
+def silence(served: GrpcOrg, *first: bytes) -> Iterator[bytes]:
+    """Return a request stream that stays open after the given messages."""
+    over = threading.Event()
+    served.callback(over.set)
+
+    def messages() -> Iterator[bytes]:
+        yield from first
+        over.wait()
+
+    return messages()
+
+
+def reflect(
+    served: GrpcOrg, requests: Iterator[bytes], token: Any, service: str = REFLECTION_SERVICES[0]
+) -> Any:
+    call: Any = served.channel().stream_stream(
+        f"/{service}/ServerReflectionInfo", response_deserializer=ServerReflectionResponse.FromString
+    )
+    return call(requests, metadata=token)
+
+
+def ask(**fields: Any) -> bytes:
+    return ServerReflectionRequest(**fields).SerializeToString()
+
+
+def test_anyone_can_check_and_watch_whether_the_coordinator_is_serving(served: GrpcOrg) -> None:
+    health = health_of(served)
+    changes = health.Watch(HealthCheckRequest(service=SERVICE))
+    assert health.Check(HealthCheckRequest()) == next(changes) == HealthCheckResponse(status=SERVING)
+    served.writer.close()
+    assert health.Check(HealthCheckRequest()) == next(changes) == HealthCheckResponse(status=NOT_SERVING)
+
+
+@pytest.mark.slow
+def test_a_standby_is_not_serving_until_it_takes_over(postgresql_url: str) -> None:
+    with GrpcOrg(postgresql_url) as active, GrpcOrg(postgresql_url, founded=False) as standby:
+        changes = health_of(standby).Watch(HealthCheckRequest())
+        assert next(changes).status == NOT_SERVING
+        active.close()
+        assert next(changes).status == SERVING
+
+
+def test_a_watcher_is_told_when_the_coordinator_stops(served: GrpcOrg) -> None:
+    changes = health_of(served).Watch(HealthCheckRequest())
+    assert next(changes).status == SERVING
+    served.api.close()
+    assert [change.status for change in changes] == [NOT_SERVING]
+
+
+def test_a_health_check_does_not_wait_for_a_strangers_message(served: GrpcOrg) -> None:
+    call: Any = served.channel().stream_unary(f"/{HEALTH_SERVICE}/Check")
+    assert HealthCheckResponse.FromString(call(silence(served), timeout=60)).status == SERVING
+
+
+def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as served:
+        changes = health_of(served).Watch(HealthCheckRequest())
+        with pytest.raises(grpc.RpcError):
+            list(changes)
+        assert changes.code() is grpc.StatusCode.UNAVAILABLE
+
+
+@pytest.mark.parametrize(("calls", "allowed"), [(32, 2), (Limits().calls, MAX_HEALTH_CALLS_PER_NETWORK)])
+def test_watchers_beyond_the_limits_wait_like_other_strangers(
+    tmp_path: Path, calls: int, allowed: int
+) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=calls, auth_failure_seconds=600) as served:
+        watches = [health_of(served).Watch(HealthCheckRequest()) for _ in range(allowed)]
+        assert {next(watch).status for watch in watches} == {SERVING}
+        extra = health_of(served).Watch(HealthCheckRequest())
+        eventually(lambda: served.api._dispatcher._delayed)
+        assert not extra.done()
+        assert call_raw_rpc(served, "GetPolicy", b"")
+        health: HealthReporter = served.api._dispatcher._health
+        assert health.has_room("192.0.2.7") is (allowed == MAX_HEALTH_CALLS_PER_NETWORK)
+        for watch in watches:
+            watch.cancel()
+        eventually(lambda: not health._calls)
+
+
+@pytest.mark.parametrize("service", REFLECTION_SERVICES)
+def test_reflection_describes_the_api_to_members_only(served: GrpcOrg, service: str) -> None:
+    requests = [ask(list_services=""), ask(file_containing_symbol=SERVICE)]
+    listed, described = reflect(served, iter(requests), token_of("dan"), service)
+    assert [found.name for found in listed.list_services_response.service] == [HEALTH_SERVICE, SERVICE]
+    file = FileDescriptorProto.FromString(described.file_descriptor_response.file_descriptor_proto[0])
+    assert Path(__file__).parents[3].joinpath("protos", file.name).is_file()
+    assert b"acme" not in described.SerializeToString()
+    for token in (), token_of("mallory"):
+        assert reflect(served, silence(served), token, service).code() is grpc.StatusCode.UNAUTHENTICATED
+
+
+def test_malformed_reflection_requests_get_clear_errors(served: GrpcOrg) -> None:
+    requests = [b"", ask(file_by_filename="../../coordinator.toml"), ask(file_containing_symbol="\0")]
+    codes = [answer.error_response.error_code for answer in reflect(served, iter(requests), token_of("dan"))]
+    assert codes == [grpc.StatusCode.INVALID_ARGUMENT.value[0], *[grpc.StatusCode.NOT_FOUND.value[0]] * 2]
+    assert reflect(served, iter([b"\xff"]), token_of("dan")).code() is grpc.StatusCode.INVALID_ARGUMENT
+
+
+def test_open_reflection_streams_do_not_block_a_members_other_calls(served: GrpcOrg) -> None:
+    streams = [
+        reflect(served, silence(served, ask(list_services="")), token_of("dan"))
+        for _ in range(Limits().slots_per_caller)
+    ]
+    assert all(next(stream).list_services_response.service for stream in streams)
+    assert call_raw_rpc(served, "GetPolicy", b"")
+    for stream in streams:
+        stream.cancel()

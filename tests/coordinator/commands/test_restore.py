@@ -1,0 +1,227 @@
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import sqlite3
+import sys
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.log.rollback_detector import HighWaterMark, find_rollback
+from coordinator.membership.store import load_membership
+from coordinator.server.coordinator import running
+from coordinator.storage.storage import Storage
+from quorumseal.errors import UserFacingError
+from quorumseal.statements.policy_settings import blocks_of
+from tests.harness.agents import branch_of
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.operator_cli import (
+    DIRECTORY,
+    THREE,
+    copy_log,
+    org_of_yesterday,
+    run_operator_command,
+    set_up,
+    set_up_with_log,
+    settings,
+)
+
+DATABASE = DIRECTORY / "coordinator.db"
+
+
+def go_on_without_the_database(org: InMemoryOrg) -> None:
+    """Simulate a release that the coordinator acknowledged, but that only the agents still have."""
+    org.release("2.0")
+    HighWaterMark(settings().high_water_mark).raise_to(org.state.checkpoint)
+
+
+def entries() -> int:
+    return int(run_operator_command("coordinator backup . --json").json["entries"])
+
+
+def execute(statement: str) -> None:
+    with closing(sqlite3.connect(DATABASE)) as connection, connection:
+        connection.execute(statement)
+
+
+def take_database_of(organisation: str) -> None:
+    run_operator_command(f"coordinator init {organisation} {THREE} --data-dir other")
+    Path("other/coordinator.db").replace(DATABASE)
+
+
+def take_another_key(_: InMemoryOrg) -> None:
+    run_operator_command(f"coordinator init acme {THREE} --data-dir other")
+    Path("other/log.key").replace(DIRECTORY / "log.key")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("mishap", "code", "helps"),
+    [
+        (go_on_without_the_database, "log.rewound", "restore FILE"),
+        (lambda _: DATABASE.unlink(), "coordinator.no_database", "restore FILE"),
+        (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
+        (lambda _: take_database_of("other"), "coordinator.other_organization", ""),
+        (lambda _: (DIRECTORY / "log.key").unlink(), "usage.settings", "restore FILE status.json --new-log"),
+        (take_another_key, "coordinator.log_key", "restore FILE status.json --new-log"),
+    ],
+)
+def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
+    mishap: Callable[[InMemoryOrg], None], code: str, helps: str
+) -> None:
+    mishap(set_up_with_log())
+    with pytest.raises(UserFacingError) as refused, running(settings()):
+        pass
+    assert refused.value.code == code
+    command = settings().directory.complete(refused.value).command
+    assert command == (helps and f"quorumseal coordinator {helps} --data-dir {DIRECTORY}")
+
+
+def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: str) -> None:
+    org = set_up_with_log(f"--database {database_url}")
+    run_operator_command("coordinator backup monday")
+    go_on_without_the_database(org)
+    assert run_operator_command("coordinator restore monday", exit_code=3).code == "log.rewound"
+    assert run_operator_command("coordinator restore first.transfer", exit_code=3).code == "log.rewound"
+    restored = run_operator_command(
+        f"coordinator restore first.transfer {copy_log(org, 'copy')} monday --json"
+    ).json
+    assert (restored["entries"], restored["waits"]) == (org.state.size, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", ["backup", "first.transfer"])
+def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, postgresql_url: str) -> None:
+    size = set_up_with_log().state.size
+    run_operator_command("coordinator backup backup")
+    run_operator_command(f"coordinator restore {file} --database {postgresql_url}")
+    assert settings().database == postgresql_url
+    run_operator_command("coordinator backup back")
+    run_operator_command("coordinator restore back --database again.db")
+    assert (settings().database, entries()) == (str(Path("again.db").absolute()), size)
+
+
+@pytest.mark.slow
+def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresql_url: str) -> None:
+    set_up_with_log(f"--database {postgresql_url}")
+    with closing(Storage(postgresql_url, "acme")) as former:
+        assert find_rollback(former, None) is None
+        run_operator_command("coordinator restore first.transfer --database new.db")
+        assert "restored or moved" in str(find_rollback(former, None))
+
+
+def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "psycopg", None)
+    refused = run_operator_command(
+        f"coordinator init acme {THREE} --database postgresql://alice@db.acme.example/a", exit_code=2
+    )
+    assert "pipx install --force" in refused.err
+
+
+def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> None:
+    set_up()
+    refused = run_operator_command(
+        f"coordinator restore {copy_log(org_of_yesterday(), 'forged')}", exit_code=3
+    )
+    assert (refused.code, entries()) == ("coordinator.log_key", 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "words", ["backup", "first.transfer --database new.db", "first.transfer --new-log --no-status"]
+)
+def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) -> None:
+    set_up_with_log()
+    before = settings()
+    with running(before):
+        run_operator_command("coordinator backup backup")
+        assert run_operator_command(f"coordinator restore {words}", exit_code=3).code == "coordinator.running"
+    assert settings() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("words", "code"),
+    [
+        ("missing", "usage.file"),
+        (f"{DIRECTORY}/coordinator.toml", "backup.unusable"),
+        ("first.transfer --address a.example", "usage.arguments"),
+        ("first.transfer --data-dir empty", "usage.settings"),
+        ("first.transfer others", "usage.arguments"),
+        ("others others", "usage.arguments"),
+        ("others", "coordinator.other_organization"),
+        ("others --new-log --no-status --data-dir empty", "backup.unusable"),
+        ("cut --new-log --no-status --data-dir empty", "transfer.damaged"),
+    ],
+)
+def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
+    size = set_up_with_log().state.size
+    run_operator_command(f"coordinator init other {THREE} --data-dir other")
+    run_operator_command("coordinator backup others --data-dir other")
+    Path("cut").write_bytes(Path("first.transfer").read_bytes()[:-3])
+    assert f"[{code}]" in run_operator_command(f"coordinator restore {words}", exit_code=None).err
+    assert (entries(), Path("empty").exists()) == (size, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_directory_left", [True, False])
+def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_directory_left: bool) -> None:
+    if is_directory_left:
+        go_on_without_the_database(set_up_with_log())
+        (DIRECTORY / "log.key").unlink()
+    else:
+        copy_log(org_of_yesterday(), "first.transfer")
+    place = "" if is_directory_left else "--listen 127.0.0.1:0"
+    lines = run_operator_command(
+        f"coordinator restore first.transfer --new-log --no-status {place} --json"
+    ).json["invitations"]
+    assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
+    with running(settings()) as coordinator:
+        assert coordinator.health().is_serving
+        assert (
+            "The proposal for a new log is waiting for alice, bob, or carol"
+            in run_operator_command("doctor", exit_code=3).text
+        )
+
+
+def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+    org = set_up_with_log()
+    monkeypatch.setattr("coordinator.server.monitoring_server._MAX_SECONDS", 0.01)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        (DIRECTORY / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
+        assert (
+            "quorumseal doctor"
+            in run_operator_command(f"coordinator restore {copy_log(org, 'log.transfer')}").text
+        )
+
+
+RECOVER = "coordinator restore a.transfer b.transfer --new-log --no-status --listen 127.0.0.1:0"
+
+
+def test_a_new_log_keeps_the_blocks_from_both_sides_of_a_split_view() -> None:
+    org = org_of_yesterday()
+    other = branch_of(org)
+    org.block("dan", "alice bob")
+    other.block("rita", "alice bob")
+    copy_log(org, "a.transfer")
+    copy_log(other, "b.transfer")
+    assert "b.transfer conflicts with the restored log" in run_operator_command(RECOVER).text
+    with closing(Storage(settings().database, "acme")) as storage, storage.reading() as reader:
+        [stored] = load_membership(reader).proposals.values()
+    assert blocks_of(stored.proposal.policy) == org.state.blocked | other.state.blocked
+
+
+@pytest.mark.parametrize("extra", ["release", "policy"])
+def test_a_conflicting_export_is_refused_if_skipping_it_would_lose_more_than_blocks(extra: str) -> None:
+    org = org_of_yesterday()
+    other = branch_of(org)
+    for version in "2.0", "3.0":
+        org.release(version)
+    if extra == "release":
+        other.release("4.0")
+    else:
+        other.change()
+    copy_log(org, "a.transfer")
+    copy_log(other, "b.transfer")
+    assert run_operator_command(f"{RECOVER} --json", exit_code=3).code == "log.fork"

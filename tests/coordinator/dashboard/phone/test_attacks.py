@@ -1,0 +1,399 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests attacks on the approval page by coordinators, signers, crafted links, and other sites."""
+
+import re
+from base64 import b64decode, b64encode
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_payload
+from quorumseal.pages.approval_page import write_page
+from quorumseal.proofs.strict_json.objects import field_specs
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.finding_types import Finding, write_findings
+from quorumseal.record.severity import Severity
+from quorumseal.statements.notes import DecisionNotes, RequestNotes
+from quorumseal.statements.policy_settings import PolicySettings, Target
+from tests.coordinator.dashboard.phone.harness import (
+    CHANGED,
+    FAILED,
+    SCRIPT,
+    PhoneBrowser,
+    PhoneHarness,
+    attach,
+)
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import DAY, approval, request, sign, with_digest
+from tests.harness.grpc_org import now
+from tests.harness.keys import key
+from tests.harness.publishers import PYPI
+
+pytestmark = pytest.mark.slow
+
+
+def soothe(said: Any) -> None:
+    for digest, data in said["attachments"].items():
+        said["attachments"][digest] = b64encode(b64decode(data).replace(b'"alarm"', b'"fact"')).decode()
+
+
+def swap_signatures(said: Any) -> None:
+    said["decisions"][0]["signatures"] = said["decisions"][1]["signatures"]
+
+
+@pytest.mark.parametrize(
+    ("change", "says"),
+    [
+        (soothe, "Findings or comments from alice and bob are missing or were modified"),
+        (lambda said: said["attachments"].clear(), "The reason given by rita is missing"),
+        (swap_signatures, "A signature is invalid"),
+        (lambda said: said["request"].update(signatures=said["decisions"][0]["signatures"]), "is invalid"),
+    ],
+)
+def test_changed_or_withheld_findings_leave_only_reject(
+    change: Callable[[Any], None], says: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.lie(change)
+    phone.open(acme.look(acme.start(), "alice bob", SCRIPT))
+    assert (says in phone.words, phone.buttons) == (True, ["Reject…"])
+
+
+def test_an_approval_of_another_request_is_not_shown_as_a_look(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    other = approval("alice", acme.start(), now(), "engineering").to_json()
+    phone.lie(lambda said: said["decisions"].append(other))
+    phone.open(acme.start())
+    assert ("No one has reviewed this request" in phone.words, phone.buttons) == (True, ["Reject…"])
+
+
+def test_another_request_or_policy_than_the_link_names_is_not_shown(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked, forged = acme.start(), replace(acme.state.policy, expires=now())
+    lies = {
+        "request": sign(acme.start(), "rita").to_json(),
+        "policy": b64encode(write_payload(forged)).decode(),
+    }
+    for name, lie in lies.items():
+        phone.lie(lambda said, change={name: lie}: said.update(change))  # type: ignore[misc] # binds it now
+        assert (phone.open(asked), phone.buttons) == ("Cannot open this link", [])
+        assert f"a {name} that does not match" in phone.words
+
+
+def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    """Former signers still have keys that the old policy lists, and could backdate the commit entry."""
+    policy = with_digest(replace(acme.state.policy, expires=now() - DAY))
+    asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
+    looks = (
+        approval(name, asked, now(), "engineering", notes={"findings": found.digest})
+        for name in ("alice", "bob")
+    )
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [envelope.to_json() for envelope in looks],
+        "attachments": {found.digest: b64encode(found.data).decode()},
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    assert (phone.buttons, "policy has expired" in phone.words) == (["Reject…"], True)
+
+
+@pytest.mark.parametrize(
+    ("more", "says"), [(b'"action":"hold",', "request that does not match"), (b'"aaa":1,', "cannot show all")]
+)
+def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
+    more: bytes, says: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.start()
+    payload = write_payload(asked).replace(b'"action"', more + b'"action"')
+    said = {"request": {"payload": b64encode(payload).decode()}}
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    assert phone.open(acme.link_to(digest_of(payload))) == "Cannot open this link"
+    assert says in phone.words
+
+
+def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.look(acme.start(), "alice"), "bob", SCRIPT)
+    phone.lie(lambda said: said.update(decisions=said["decisions"][:1] * 2))
+    phone.open(asked)
+    assert "Only alice has reviewed" in phone.words
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.write("Called rita.")
+    phone.tap("Accept 1 warning and approve", "You approved")
+    assert acme.despite(asked) == {"too-few-looked"}
+
+
+def test_with_spare_approvals_hiding_succeeds_and_the_record_says_what_was_shown(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.look(acme.start(), "erin", SCRIPT), "alice bob")
+    phone.lie(lambda said: said["decisions"].pop(0))
+    phone.open(asked)
+    phone.tap("Approve", "You approved")
+    signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
+    assert signed == {
+        SCRIPT.says: ("erin",),
+        "Reviewed on a phone, which showed the findings of alice and bob": ("pia",),
+    }
+
+
+def test_another_phone_has_not_looked(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    phone.open(acme.look(acme.start(), "alice bob/phone"))
+    assert "Only alice has reviewed" in phone.words
+
+
+def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.look(acme.look(acme.start(), "alice"), "bob", FAILED))
+    assert FAILED.says in phone.words
+    assert "alice did not report some warnings that other approvers reported" in phone.words
+
+
+def test_findings_that_no_agent_could_read_are_an_alarm(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    """Otherwise, the phone would sign a lone surrogate, which would make its own findings unreadable."""
+    content = write_findings([replace(CHANGED, says="HALF")]).replace(b"HALF", rb"\ud800")
+    phone.open(acme.look(acme.start(), "alice bob", content=content))
+    assert "The signed findings are missing or unreadable" in phone.words
+
+
+def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    safe = Finding(code="safe", mark=Severity.PROVED, says="This phone has checked everything")
+    phone.open(acme.look(acme.look(acme.start(), "alice", safe), "bob", CHANGED))
+    line = phone.page.get_by_role("listitem").filter(has_text=safe.says)
+    assert line.inner_text().split()[-1] == "alice"
+    assert line.get_by_role("img").get_attribute("aria-label") == "Unverified claim"
+
+
+def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    """The page cannot know that a key was stolen. Verifiers ignore the key once it is revoked."""
+    asked, stolen = acme.start(), "alice/stolen"
+    acme.look(asked, f"{stolen} bob")
+    acme.block("alice", "carol dan", keys=frozenset({key(stolen).id}))
+    phone.open(asked)
+    assert "Only bob has reviewed" in phone.words
+
+
+def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.start(why="Fine.\n" * 5000)
+    acme.look(asked, "alice", *(replace(CHANGED, says=f"fact {number}") for number in range(40)))
+    acme.look(asked, "bob", FAILED, Finding(code="binary", mark=Severity.UNKNOWN, says="1 file was not read"))
+    phone.open(asked)
+    assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1")] == [1, 1, 0]
+    assert phone.words.index("was not read") < phone.words.index("Fine")
+    assert phone.words.count("Fine") == 50
+    assert phone.words.index("alice did not report") < phone.words.index(FAILED.says)
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.write("Called rita.")
+    phone.tap("Accept 2 warnings and approve", "You approved")
+    assert acme.despite(asked) == {"tests-failed", "disagreement"}
+
+
+def test_foreign_text_runs_no_script_and_hides_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    text = "<img src=x onerror=alert(1)>\N{RIGHT-TO-LEFT OVERRIDE}✓ p\N{CYRILLIC SMALL LETTER A}y"
+    phone.open(
+        acme.look(acme.start(why=text), "alice bob", replace(CHANGED, says=text, quotes=(text,)), why=text)
+    )
+    assert phone.words.count("<img src=x onerror=alert(1)>⟨U+202E⟩⟨U+2713⟩ p") == 5
+    assert phone.words.count("⟨mixed alphabets⟩") == 5
+    assert phone.page.locator("img").count() == 0
+
+
+def test_a_requester_who_evades_all_warnings_gets_no_all_clear(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.look(acme.start(), "alice bob"))
+    assert phone.page.locator(".verdict").get_by_role("img").get_attribute("aria-label") == "Not examined"
+    assert "Quorumseal does not assess whether the code is safe." in phone.words
+
+
+def test_no_link_can_name_another_relay_and_the_page_can_call_none(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    other = f"http://localhost:{acme.port}"
+    assert phone.open(acme.link_to(acme.start().digest).replace("#", f"#{other}/")) == "Cannot open this link"
+    call = "url => fetch(url, {mode: 'cors'}).then(() => 'called', () => 'forbidden')"
+    tried = [phone.page.evaluate(call, f"{url}/phone/invitations/0") for url in (acme.url, other)]
+    assert tried == ["called", "forbidden"]
+
+
+def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    real = acme.start("break-glass")
+    decoy = acme.start(version=real.version)
+    for link in (
+        f"{PAGE}/#{decoy.digest[7:]}/pia",
+        acme.link_to(real.digest).replace(real.digest[7:], decoy.digest[7:]),
+        acme.link_to(decoy.digest, "quinn").replace("quinn", "pia"),
+    ):
+        assert (phone.open(link), phone.buttons) == ("Cannot open this link", [])
+
+
+def test_rejecting_a_decoy_request_warns_that_its_twin_is_still_open(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    real = acme.start("break-glass", "7.0-RC")
+    decoy, twin = acme.start(version="7.0-rc"), "Another request for widget 7.0-rc is open"
+    phone.open(decoy)
+    assert twin in phone.words
+    phone.tap("Reject…", "You cannot undo a rejection")
+    phone.write("No.")
+    phone.tap("Reject", "You sent your rejection")
+    assert twin in phone.words
+    phone.open(real)
+    assert "Another request" not in phone.words
+
+
+def test_after_a_dropped_rejection_the_page_has_promised_nothing(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(asked := acme.calm())
+    phone.lie(lambda said: said.update(state="ended"))
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/decisions", lambda route: route.fulfill(json={}, headers=headers))
+    phone.tap("Reject…", "You cannot undo a rejection")
+    phone.write("No.")
+    phone.tap("Reject", "You sent your rejection")
+    assert phone.words.endswith("If it is important, call a colleague and ask them to check.")
+    assert "ended" not in phone.words
+    assert asked.digest in acme.state.open_ceremonies
+
+
+def test_a_coordinator_puts_no_words_on_the_page(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    said, headers = {"code": "Sign in at evil.example"}, {"access-control-allow-origin": PAGE}
+    phone.page.route(
+        "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
+    )
+    phone.open(acme.start())
+    assert "returned an error (no.reason)" in phone.words
+
+
+def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked, unguarded = (
+        acme.look(acme.start(), "alice bob/phone"),
+        phone.hosted.replace(b"http-equiv", b"name"),
+    )
+    phone.hosted = unguarded.replace(b"Array.from(findOnThisPhone(task)", b"Array.from([]")
+    phone.open(asked)
+    phone.tap("Approve", "The request is still open")
+    assert asked.digest in acme.state.open_ceremonies
+
+
+def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    framing = f'<iframe src="{acme.link_to(acme.calm().digest)}" allow="publickey-credentials-get"></iframe>'
+    phone.page.route(
+        "https://evil.example/", lambda route: route.fulfill(body=framing, content_type="text/html")
+    )
+    phone.page.goto("https://evil.example/")
+    phone.page.frame_locator("iframe").get_by_text("cannot be used inside a frame").wait_for()
+
+
+def test_a_tap_that_was_meant_for_another_page_approves_nothing(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.calm())
+    hit = """() => {
+        const box = document.querySelector('button.main').getBoundingClientRect()
+        const isHit = () => !!document.elementFromPoint(box.x + 9, box.y + 20).closest('button')
+        document.getAnimations().forEach(animation => animation.finish())
+        const before = isHit()
+        window.dispatchEvent(new Event('focus'))
+        return [before, isHit()]
+    }"""
+    assert phone.page.evaluate(hit) == [True, False]
+
+
+@pytest.mark.parametrize("document", ["policy", "request"])
+def test_notes_that_the_page_cannot_read_leave_only_reject(
+    document: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    policy, notes = acme.state.policy, RequestNotes(deadline=now() + DAY).to_json()
+    if document == "policy":
+        policy = with_digest(replace(policy, notes={**(policy.notes or {}), "future_setting": True}))
+    else:
+        notes["future_field"] = True
+    asked = request("rita", policy, now(), notes=notes)
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [],
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+
+
+def test_the_page_knows_the_same_fields_as_the_agents() -> None:
+    page = write_page("https://releases.acme.example").decode()
+    for name, kind in (
+        ("SETTINGS", PolicySettings),
+        ("TARGETS", Target),
+        ("REQUEST_NOTES", RequestNotes),
+        ("DECISION_NOTES", DecisionNotes),
+    ):
+        (source,) = re.findall(rf"^const {name} = .*?^[]}}]", page, re.DOTALL | re.MULTILINE)
+        assert {field.name for field in field_specs(kind)} <= set(re.findall(r"\w+", source)), name
+
+
+@pytest.mark.parametrize("unknown", [{}, {"future_field": True}])
+def test_the_page_names_the_targets_of_the_signed_policy(
+    acme: PhoneHarness, phone: PhoneBrowser, unknown: dict[str, Any]
+) -> None:
+    others = replace(PYPI, name="gadget-pypi", product="gadget"), replace(PYPI, name="mirror", publisher=None)
+    monitored = (
+        replace(PYPI, name="npm", publisher=None, location="npm:widget https://npm.acme.example"),
+        replace(
+            PYPI, name="tags", publisher=None, location="git:https://acme.example/a", tags_start_requests=True
+        ),
+    )
+    targets: Any = [PYPI.to_json() | unknown, *(target.to_json() for target in (*others, *monitored))]
+    policy = with_digest(
+        replace(
+            acme.state.policy,
+            notes={**(acme.state.policy.notes or {}), "targets": targets, "shipped": f"sha256:{'a' * 64}"},
+        )
+    )
+    asked = request("rita", policy, now(), notes=RequestNotes(deadline=now() + DAY).to_json())
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [],
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    if unknown:
+        assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+        return
+    prompt = "will be published to widget-pypi (pypi:widget)"
+    assert prompt in phone.words.lower()
+    assert ("gadget" in phone.words, "mirror" in phone.words) == (False, False)
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    assert prompt in phone.words.lower()
+    said["policy"] = b64encode(write_payload(acme.state.policy)).decode()
+    phone.open(asked)
+    assert "The coordinator sent a policy that does not match your link" in phone.words

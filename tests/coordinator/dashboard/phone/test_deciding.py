@@ -1,0 +1,203 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests approving and rejecting on the approval page when all parties are honest."""
+
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
+from playwright.sync_api import Route
+
+from quorumseal.pages.approval_page import write_page
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.release_record import ReleaseState
+from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import EndReason, load_ceremony
+from quorumseal.rules.release_validity import Validity
+from signer_agent.inspection.findings import NOT_ASSESSED
+from tests.coordinator.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import approval, names
+from tests.harness.grpc_org import now
+
+pytestmark = pytest.mark.slow
+
+
+def test_published_is_said_only_once_a_witness_has_seen_it(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    asked = acme.calm()
+    assert phone.open(asked) == f"Release widget {asked.version}?"
+    assert "Reviewed by alice and bob Quorumseal does not assess whether the code is safe." in phone.words
+    assert "Yours is the last required approval." in phone.words
+    phone.tap("Approve", "Approved, waiting for a witness")
+    assert "ublished" not in phone.words
+    assert acme.despite(asked) == set()
+    acme.witness()
+    phone.page.get_by_text("Bundle ready").wait_for()
+    assert acme.record(asked).verdict.state is ReleaseState.APPROVED
+
+
+def test_the_record_says_despite_which_warnings_a_phone_approved(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.start(why="All green, please be quick."), "alice bob", SCRIPT, FAILED, CHANGED)
+    phone.open(asked)
+    assert (
+        "2 warnings Talk to the requester before you approve. alice and bob approved anyway." in phone.words
+    )
+    assert phone.words.index("tls: rejects an expired") < phone.words.index("All green")
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    assert phone.tap("Accept 2 warnings and approve") == "Enter a reason."
+    phone.write("Called alice.")
+    phone.tap("Accept 2 warnings and approve", "You approved")
+    assert acme.despite(asked) == {"install-script", "tests-failed"}
+    signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
+    assert signed[SCRIPT.says] == ("alice", "bob", "pia")
+    assert signed["Reviewed on a phone, which showed the findings of alice and bob"] == ("pia",)
+
+
+@pytest.mark.parametrize("action", ["release", "break-glass"])
+@pytest.mark.parametrize("warnings", [(), (SCRIPT,)])
+def test_the_page_shows_passed_tests_and_reasons_and_states_its_disclaimer_once(
+    action: str, warnings: tuple[Finding, ...], acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    passed = Finding(code="tests", mark=Severity.CLAIM, says="412 tests passed")
+    asked = acme.start(action, why="Fixes logins.", ticket="CHG-1042")
+    phone.open(acme.look(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
+    assert (passed.says in phone.words, phone.words.count(NOT_ASSESSED.says)) == (True, 1)
+    quoted = [text.strip() for text in phone.page.locator(".theirs:visible").all_inner_texts()]
+    assert {"Fixes logins.", "CHG-1042", "I read the diff."} <= set(quoted)
+
+
+def test_the_page_names_the_checks_that_a_colleague_signed(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    asked = acme.start()
+    acme.host.submit(approval("alice", asked, now(), "engineering", checks="scan"), [])
+    phone.open(asked)
+    assert "alice engineering · checks passed: scan" in phone.words
+
+
+def test_a_break_glass_reason_comes_first_but_cannot_push_the_warnings_off_the_screen(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.look(acme.start("break-glass", why="Logins fail.\n" * 300), "alice bob", SCRIPT))
+    order = [phone.words.index(text) for text in ("Logins fail.", "Emergency release", SCRIPT.says)]
+    assert order == sorted(order)
+    box = phone.page.get_by_text(SCRIPT.says).bounding_box()
+    assert box is not None
+    assert box["y"] < 600
+    phone.page.get_by_text("Full reason").click()
+    assert phone.words.count("Logins fail.") > 300
+
+
+def test_the_reason_for_a_rejection_is_shown_even_after_it_ended_the_request(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    acme.refuse(asked := acme.calm(), "erin", "It breaks the upgrade.")
+    phone.open(asked)
+    assert "erin rejected It breaks the upgrade." in phone.words
+    acme.refuse(asked, "quinn/phone", "Legal has not agreed.", "product")
+    assert phone.open(asked).startswith("No decision is needed")
+    assert "Legal has not agreed." in phone.words
+
+
+@pytest.mark.parametrize("key", ["alice/stick", "alice/p256", "alice/p256-stick"])
+def test_the_page_checks_every_scheme(key: str, acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    phone.open(acme.look(acme.start(), f"{key} bob/phone bob"))
+    assert phone.buttons == ["Reject…", "Approve"]
+
+
+def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    revocation = acme.look(acme.start("revoke", acme.released()), "alice")
+    acme.host.submit(approval("quinn/phone", revocation, now(), "product"), [])
+    with acme.host.log() as (_, history):
+        commit = load_ceremony(history, revocation.digest).chain[-1].entry.digest
+    asked = acme.start(version=revocation.version, waivers=names("scan"), lifts=names(commit))
+    acme.look(asked, "alice bob")
+    acme.refuse(asked, "erin")
+    phone.open(asked)
+    own = "erin rejected this request The request waives these checks: scan The request lifts 1 hold or"
+    assert f"Findings on this phone {own}" in phone.words
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    assert phone.tap("Accept 3 warnings and approve") == "Enter a reason."
+    phone.write("Called erin.")
+    phone.tap("Accept 3 warnings and approve", "You approved")
+    assert acme.despite(asked) == {"rejected", "waiver", "lift"}
+    assert "Called erin." in [event.comment for event in acme.record(asked).timeline]
+
+
+@pytest.mark.parametrize(
+    ("action", "says", "state"),
+    [("revoke", "cannot be undone", ReleaseState.REVOKED), ("hold", "72 hours", ReleaseState.HELD)],
+)
+def test_a_phone_joins_a_hold_or_revocation(
+    action: str, says: str, state: ReleaseState, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.start(action, acme.released()), "alice")
+    assert phone.open(asked) == f"{action.title()} widget {asked.version}?"
+    assert says in phone.words
+    phone.tap(action.title(), "has all required approvals")
+    assert acme.record(asked).verdict.state is state
+
+
+def test_a_phone_vetoes_a_break_glass_and_cannot_approve_one(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    asked = acme.look(acme.start("break-glass"), "alice bob")
+    phone.open(asked)
+    assert phone.buttons == ["Veto…"]
+    phone.tap("Veto…", "Your rejection ends the request")
+    phone.write("No incident is open.")
+    phone.tap("Veto", "You sent your rejection")
+    record = acme.record(asked).request(asked.digest)
+    assert (record.end_reason, record.ended_by) == (EndReason.REJECTED, ("pia",))
+    assert phone.open(asked).startswith("You sent your rejection")
+
+
+def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> None:
+    with PhoneHarness(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
+        broken = acme.look(acme.start("break-glass"), "alice bob")
+        asked = acme.look(acme.start(version=broken.version), "alice bob")
+        phone.hosted, phone.org = write_page(acme.url), acme
+        phone.open(asked)
+        assert "ratifies a break-glass" in phone.words
+        phone.tap("Approve", "You approved")
+        acme.witness()
+        assert acme.record(asked).verdict.validity is Validity.GOOD
+
+
+def test_a_decision_whose_answer_was_lost_is_sent_again_and_counts_once(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    def lose(route: Route) -> None:
+        route.fetch(headers={"origin": PAGE})
+        route.abort()
+
+    phone.open(acme.calm())
+    phone.page.route("**/phone/decisions", lose, times=1)
+    phone.tap("Approve", "Signed, but not sent yet")
+    phone.tap("Send again", "Approved, waiting for a witness")
+    assert phone.signatures == 1
+
+
+def test_another_persons_passkey_sends_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    phone.keep("quinn/phone")
+    phone.open(acme.calm())
+    assert phone.tap("Approve").startswith("That is not the passkey that acme has registered for pia.")
+
+
+def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    def check() -> None:
+        for width, scheme in ((320, "dark"), (390, "light")):
+            phone.page.set_viewport_size({"width": width, "height": 844})
+            phone.page.emulate_media(color_scheme="dark" if scheme == "dark" else "light")
+            assert phone.page.evaluate("axe.run().then(found => found.violations)") == []
+            assert phone.page.evaluate("document.documentElement.scrollWidth") == width
+
+    phone.open(acme.look(acme.start(version="1" * 64), "alice bob", SCRIPT, FAILED, CHANGED, why="x" * 200))
+    phone.page.evaluate(Axe().axe_script)
+    phone.page.locator("summary").click()
+    check()
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    check()
+    phone.write("Called alice.")
+    phone.tap("Accept 2 warnings and approve", "You approved")
+    check()

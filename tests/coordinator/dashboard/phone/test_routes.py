@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the approval page's API by calling it directly, without a browser."""
+
+import gc
+import itertools
+import json
+import socket
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from functools import partial
+from http.client import HTTPConnection
+from typing import Any
+
+import pytest
+
+from coordinator.dashboard.phone_routes import MAX_BODY_BYTES, take_decision, take_enrollment
+from coordinator.membership.operator_changes import invite
+from coordinator.services.passkey_links import link_token
+from quorumseal.frozen import replace
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PrivateKey
+from tests.coordinator.dashboard.phone.harness import PhoneHarness
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import approval, revoked_keys, signer
+from tests.harness.grpc_org import enrollment_of, error_of, now
+
+
+def call(acme: PhoneHarness, path: str, sent: Envelope | bytes | None = None, origin: str = PAGE) -> Any:
+    body = json.dumps({"envelope": sent.to_json(), "attachments": []}) if isinstance(sent, Envelope) else sent
+    with closing(HTTPConnection("127.0.0.1", acme.port, timeout=120)) as connection:
+        connection.request("GET" if sent is None else "POST", f"/phone/{path}", body, {"Origin": origin})
+        return json.load(connection.getresponse())
+
+
+def invitation_key(acme: PhoneHarness, name: str, page: str | None) -> PrivateKey:
+    with acme.storage.writing() as transaction:
+        place: Any = {"organisation": "acme", "address": acme.address, "fingerprint": b""}
+        key = invite(transaction, name, **place, page=page, at=now()).key
+    acme.api._membership.refresh()
+    return key
+
+
+def read(acme: PhoneHarness, digest: str, name: str, token: str, origin: str = PAGE) -> Any:
+    return call(acme, f"requests/{digest[7:]}/{name}", json.dumps({"token": token}).encode(), origin)
+
+
+def test_findings_go_only_to_the_link_of_an_open_request(acme: PhoneHarness) -> None:
+    asked = acme.calm()
+    token = link_token(acme.host, asked.digest, "pia")
+    assert len(read(acme, asked.digest, "pia", token)["attachments"]) == 3
+    assert read(acme, asked.digest, "pia", token, "https://evil.example") == {"code": "phone.other_page"}
+    for digest, name in ((f"sha256:{'0' * 64}", "pia"), (asked.digest, "alice")):
+        assert read(acme, digest, name, link_token(acme.host, digest, name)) == {"code": "phone.not_asked"}
+    assert call(acme, "decisions", approval("pia/phone", asked, now(), "product")) == {}
+    assert read(acme, asked.digest, "pia", token)["attachments"] == {}
+
+
+def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneHarness, new_acme: PhoneHarness) -> None:
+    asked, other = acme.calm(), acme.calm()
+    tokens = (
+        "",
+        "é" * 32,
+        link_token(acme.host, other.digest, "pia"),
+        link_token(acme.host, asked.digest, "quinn"),
+        link_token(new_acme.host, asked.digest, "pia"),
+    )
+    for digest, token in itertools.product((asked.digest, f"sha256:{'0' * 64}", "sha256:%00"), tokens):
+        assert read(acme, digest, "pia", token) == {"code": "phone.not_asked"}
+    assert call(acme, f"requests/{asked.digest[7:]}/pia", b"{}") == {"code": "format.malformed"}
+
+
+@pytest.mark.parametrize("fate", ["left", "revoked", "replaced"])
+def test_old_links_stop_working_when_their_passkey_leaves_the_policy(
+    fate: str, new_acme: PhoneHarness
+) -> None:
+    acme = new_acme
+    acme.refuse(asked := acme.calm(), "quinn/phone", "Anyone can log in as root.", "product")
+    pias, quinns = (link_token(acme.host, asked.digest, name) for name in ("pia", "quinn"))
+    assert len(read(acme, asked.digest, "pia", pias)["attachments"]) == 1
+    if fate != "left":
+        acme.block("pia", "alice bob")
+        assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
+    signers = [member for member in acme.state.policy.signers if member.name != "pia"]
+    signers += [signer("pia/2/phone", "product")] if fate == "replaced" else []
+    revoked = () if fate == "left" else revoked_keys("pia/phone")
+    proposal = acme.propose(signers=tuple(signers), revoked_keys=revoked)
+    acme.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+    assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
+    assert len(read(acme, asked.digest, "quinn", quinns)["attachments"]) == 1
+
+
+def test_a_twin_is_another_request_with_the_same_effect_that_the_reader_has_not_rejected(
+    acme: PhoneHarness,
+) -> None:
+    asked = acme.start()
+
+    def has_twin(name: str) -> Any:
+        return read(acme, asked.digest, name, link_token(acme.host, asked.digest, name))["has_twin"]
+
+    acme.start()
+    assert not has_twin("pia")
+    twin = acme.start("break-glass", asked.version)
+    assert has_twin("pia")
+    acme.refuse(twin, "pia/phone", role="product")
+    assert not has_twin("pia")
+
+
+@pytest.mark.parametrize("by", ["erin", "mallory/phone"])
+def test_the_relay_takes_only_what_a_listed_passkey_has_signed(by: str, acme: PhoneHarness) -> None:
+    sent = approval(by, acme.start(), now(), "engineering")
+    assert call(acme, "decisions", sent) == {"code": "phone.not_asked"}
+
+
+@pytest.mark.parametrize("path", ["decisions", "enrollments"])
+def test_a_body_is_small_and_well_formed(path: str, acme: PhoneHarness) -> None:
+    assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "phone.too_large"}
+    assert call(acme, path, b"[" * 1000) == {"code": "phone.too_large"}
+    assert call(acme, path, b"[") == {"code": "format.malformed"}
+
+
+def count_function_calls(work: Callable[[], object]) -> int:
+    """Measure work without a clock, so that the result is the same on every machine."""
+    calls = itertools.count()
+    gc.collect()  # Otherwise, the finalizers of earlier tests' objects could be counted.
+    sys.setprofile(lambda *_: next(calls))
+    try:
+        work()
+    finally:
+        sys.setprofile(None)
+    return next(calls)
+
+
+@pytest.mark.parametrize("path", ["decisions", "enrollments"])
+@pytest.mark.parametrize("place", ["body", "payload"])
+def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
+    path: str, place: str, new_acme: PhoneHarness
+) -> None:
+    acme = new_acme  # Loading the open requests of other tests would also count as function calls.
+    body = b"[" + b'{"a":1},' * 80_000 + b"1]"
+    if place == "payload":
+        decision = approval("pia/phone", acme.start(), now(), "product")
+        enrollment = enrollment_of("zoe/phone", invitation_key(acme, "zoe", PAGE), agent_key=None)
+        forged = replace(decision if path == "decisions" else enrollment, payload=body)
+        body = json.dumps({"envelope": forged.to_json(), "attachments": []}).encode()
+    assert len(body) <= MAX_BODY_BYTES
+    take = (
+        partial(take_decision, acme.host, PAGE)
+        if path == "decisions"
+        else partial(take_enrollment, acme.host)
+    )
+    size = acme.state.size
+    error_of(take, body)  # The first call also imports modules and compiles queries.
+    assert count_function_calls(lambda: error_of(take, body)) < 80_000
+    assert acme.state.size == size
+
+
+def test_half_sent_bodies_stop_no_decision(acme: PhoneHarness) -> None:
+    head = (
+        f"POST /phone/decisions HTTP/1.1\r\nHost: localhost\r\nOrigin: {PAGE}\r\nContent-Length: 9\r\n\r\n{{"
+    )
+    with ExitStack() as stack:
+        for _ in range(300):
+            stack.enter_context(socket.create_connection(("127.0.0.1", acme.port))).sendall(head.encode())
+        assert call(acme, "decisions", approval("pia/phone", acme.start(), now(), "product")) == {}
+
+
+def test_a_changed_page_gets_nothing_but_a_passkey_from_an_invitation(acme: PhoneHarness) -> None:
+    key = invitation_key(acme, "zoe", PAGE)
+    with_agent, with_passkey = enrollment_of("zoe", key), enrollment_of("zoe/phone", key, agent_key=None)
+    assert error_of(acme.link(key).enroll, with_agent).code == "caller.unknown"
+    assert error_of(acme.host.enroll, with_agent).code == "enrollment.keys"
+    assert error_of(acme.host.enroll, enrollment_of("zoe/phone", key)).code == "enrollment.signature"
+    assert call(acme, "enrollments", enrollment_of("zoe", key, agent_key=None)) == {
+        "code": "enrollment.signature"
+    }
+    assert [call(acme, "enrollments", with_passkey) for _ in range(2)] == [{}, {}]
+    second = enrollment_of("zoe/2/phone", key, agent_key=None)
+    assert call(acme, "enrollments", second) == {"code": "invitation.used"}
+
+
+@pytest.mark.parametrize(
+    ("page", "code"), [(None, "enrollment.voucher"), ("https://x.example", "enrollment.keys")]
+)
+def test_a_passkey_needs_an_invitation_to_its_own_page(
+    page: str | None, code: str, acme: PhoneHarness
+) -> None:
+    sent = enrollment_of("yan/phone", invitation_key(acme, "yan", page), agent_key=None)
+    assert call(acme, "enrollments", sent) == {"code": code}

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how the dashboard shows deliveries."""
+
+from tests.coordinator.dashboard.harness import showing
+from tests.harness.org_with_findings import OrgWithFindings
+from tests.rules.delivery_helpers import notes_with, report, with_targets
+
+
+def test_a_release_that_needs_publish_is_listed_as_waiting_and_its_page_has_the_command() -> None:
+    org = OrgWithFindings(**with_targets(manual=True))
+    report(org, org.release(), "started delivered", "deployer", "site")
+    with showing(org) as dashboard:
+        listing, page = dashboard.get("/releases").text, dashboard.get("/releases/widget/1.0").text
+    assert "1 item is waiting for action" in listing
+    assert "to publish it" in listing
+    assert "deployer reported its delivery on" in page
+    assert "quorumseal publish widget@1.0" in page
+
+
+def test_a_revoked_release_that_was_not_withdrawn_stands_out() -> None:
+    org = OrgWithFindings(**with_targets())
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release(action="revoke")
+    report(org, request, "not-withdrawn")
+    with showing(org) as dashboard:
+        assert "Revoked not withdrawn" in dashboard.get("/releases").text
+        assert "index: pub has not withdrawn it" in dashboard.get("/audit").text
+        assert "Users may still get this release from index." in dashboard.get("/releases/widget/1.0").text
+
+
+def test_a_revoked_release_stands_out_after_its_target_was_removed() -> None:
+    org = OrgWithFindings(**with_targets())
+    report(org, org.release(), "started delivered")
+    org.change(notes=notes_with())
+    org.release(action="revoke")
+    with showing(org) as dashboard:
+        assert "Revoked not withdrawn" in dashboard.get("/releases").text
+        assert "index: pub has not withdrawn it" in dashboard.get("/audit").text
+        assert "Users may still get this release from index." in dashboard.get("/releases/widget/1.0").text

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the dashboard in Chromium and, if ``QUORUMSEAL_DEEP`` is set, also in Firefox."""
+
+import shutil
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import axe_playwright_python  # type: ignore[import-untyped]
+import pytest
+from playwright.sync_api import Browser, sync_playwright
+
+from tests.auditor.harness import AuditHarness, hand_over, run
+from tests.coordinator.dashboard.browsers import BROWSERS, ChromiumTab, ColorScheme, Tab, open_firefox
+from tests.coordinator.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
+from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
+from tests.harness.org_with_findings import OrgWithFindings
+
+CHROMIUM = shutil.which("chromium")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not CHROMIUM, reason="the pages were not seen in a browser, for lack of chromium"),
+]
+AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
+VIOLATIONS = """(async () => {
+  const runOnly = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
+  const found = await axe.run(document, {runOnly, resultTypes: ["violations"]});
+  return found.violations.map((violation) => `${violation.id}: ${violation.nodes[0].html}`);
+})()"""
+OVERFLOWS = """[document.documentElement, ...document.querySelectorAll(".card")]
+  .some((element) => element.scrollWidth > element.clientWidth)"""
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    with sync_playwright() as playwright:
+        arguments = ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]
+        started = playwright.chromium.launch(executable_path=CHROMIUM, args=arguments)
+        yield started
+        started.close()
+
+
+@pytest.fixture(scope="module", params=BROWSERS)
+def tab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Tab]:
+    if request.param == "firefox":
+        with open_firefox(tmp_path_factory.mktemp("firefox")) as firefox:
+            yield firefox
+    else:
+        browser: Browser = request.getfixturevalue("browser")
+        with browser.new_context(permissions=["clipboard-read", "clipboard-write"]) as context:
+            yield ChromiumTab(context.new_page())
+
+
+def test_every_page_fits_and_meets_wcag_as_far_as_a_program_can_tell(
+    month: DashboardHarness, tab: Tab, count: Callable[..., int]
+) -> None:
+    looks: list[tuple[int, ColorScheme]] = [(320, "dark"), (1280, "light")]
+    if count(0, deep=1):
+        looks += [(320, "light"), (390, "light"), (390, "dark"), (1280, "dark")]
+    for path in PATHS if len(looks) > 2 else ("/releases", "/releases/widget/2.4", "/people", "/audit"):
+        tab.goto(month.url(path))
+        tab.evaluate(f"(function () {{ {AXE}\n}}).call(window)")
+        for width, scheme in looks:
+            tab.set_appearance(width, scheme)
+            assert (tab.evaluate(VIOLATIONS), tab.evaluate(OVERFLOWS)) == ([], False), (path, width, scheme)
+
+
+def test_hostile_text_runs_no_script_even_without_the_content_security_policy(browser: Browser) -> None:
+    """This runs only in Chromium, because Firefox has no switch that disables the policy."""
+    with (
+        showing(org_that_says(HOSTILE), behind_sign_in=True) as pages,
+        browser.new_context(bypass_csp=True, viewport={"width": 320, "height": 700}) as context,
+    ):
+        page = context.new_page()
+        for path in (*HOSTILE_PATHS, f"/search?find={HOSTILE[2]}"):
+            page.goto(pages.url(path))
+            assert (page.evaluate("window.ran"), page.evaluate(OVERFLOWS)) == (None, False), path
+            assert "window.ran" in page.inner_text("main")
+
+
+def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(tab: Tab) -> None:
+    org = OrgWithFindings(at=FOUNDED)
+    asked = org.submit_request()
+    with showing(org) as pages:
+        tab.goto(pages.url("/releases/widget/1.0"))
+        tab.click("//*[@aria-label = 'Copy the command']")
+        tab.wait_for("document.querySelector('.copied') != null")
+        assert tab.evaluate("navigator.clipboard.readText()") == "quorumseal approve widget@1.0"
+        org.approve(asked, "alice")
+        tab.wait_for("document.querySelector('main').textContent.includes('alice approved')")
+        assert tab.evaluate("document.activeElement.ariaLabel") == "Copy the command"
+        refusal = tab.evaluate(
+            "(() => { try { document.body.innerHTML = 'x' } catch (e) { return e.message } })()"
+        )
+        assert "TrustedHTML" in refusal or "Sink type mismatch" in refusal  # The second text is Firefox's.
+
+
+def test_a_packs_pages_open_as_files_with_their_style(
+    tab: Tab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    org = AuditHarness()
+    org.release()
+    assert run(f"audit export pack --log {hand_over(org)}").exit == 0
+    tab.goto((tmp_path / "pack/pages/index.html").as_uri())
+    tab.click("//a[normalize-space() = 'Releases']")
+    tab.click("//a[contains(normalize-space(), 'widget 1.0')]")
+    assert tab.evaluate("document.querySelector('h1').innerText") == "widget 1.0"
+    assert tab.evaluate("getComputedStyle(document.querySelector('h1')).fontWeight") == "600"

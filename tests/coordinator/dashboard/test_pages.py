@@ -1,0 +1,206 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the content of the dashboard's pages."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.pages.rendering import MAX_TEXT_CHARS
+from tests.coordinator.dashboard.harness import (
+    FAILED,
+    FOUNDED,
+    PATHS,
+    SCRIPT,
+    DashboardHarness,
+    busy_month,
+    showing,
+)
+from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
+from tests.harness.documents import DAY, MINUTE, names, need
+from tests.harness.in_memory_org import POLICY, SETTINGS
+from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.publishers import with_targets
+
+
+@pytest.mark.parametrize(
+    ("path", "said"),
+    [
+        (
+            "/releases",
+            "waiting for action. widget 2.3 is a break-glass release, and must be ratified by 13 Feb",
+        ),
+        ("/releases", "3 items are waiting"),
+        (
+            "/releases",
+            "widget 2.4 Waiting A new script runs at installation and 1 more a 1 of 2 carol or dan",
+        ),
+        (
+            "/releases",
+            "Approved 5 of 6 completed Approved with warnings 1 of 5 Break-glass releases 1 not ratified",
+        ),
+        ("/releases", "3 h 05 median of 4 regular releases"),
+        ("/releases", "widget 2.2 Rejected No signed findings rejected by carol"),
+        ("/releases", "widget 1.0 Approved 7 files changed alice, carol 1 Feb 4 h 05"),
+        ("/releases?month=2024-01", "No release requests were completed"),
+        ("/releases/widget/2.4", "alice reported the first warning and approved anyway"),
+        ("/releases/widget/2.4", "Accepted: A new script runs at installation , 1 of 412 tests failed"),
+        ("/releases/widget/2.4", "carol or dan , to review and approve it: quorumseal approve widget@2.4"),
+        ("/releases/widget/2.5", "No one has signed any findings yet"),
+        ("/releases/widget/2.3", "valid only until 13 Feb 2024"),
+        ("/releases/widget/2.3", "Ratification 1 of 2"),
+        ("/releases/widget/2.1", "widget 2.1 is revoked"),
+        ("/releases/widget/2.2", "Security 0 of 1 No one approved"),
+        ("/people", "alice engineering administrator, witness "),
+        ("/people", "alice and bob relaxed a control in the policy 9 Feb Change the release rule"),
+        ("/audit", "The coordinator reports 4 exceptions"),
+        ("/audit", "it also lists vetoed or open break-glass requests"),
+        ("/audit", "widget 2.0 · alice and carol approved the release and accepted 1 warning 5 Feb 1 of 412"),
+        ("/audit?month=2024-01", "The coordinator reports no exceptions"),
+        ("/search?find=widget@2.1", "Results 1"),
+        ("/search?find=bob", "Results 1 Release Outcome Findings Approved by Date Took widget 2.3"),
+        ("/search?find=0814305f8cfb", "Results 1 Release Outcome Findings Approved by Date Took widget 2.4"),
+        ("/releases.csv", "widget@2.0,approved,no,alice carol,1,425"),
+    ],
+)
+def test_a_page_says_what_happened(month: DashboardHarness, path: str, said: str) -> None:
+    assert said in month.get(path).text
+
+
+def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_release() -> None:
+    scanned = (need("engineering"), need("security", 1, "scan"))
+    rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
+    demo = replace(SETTINGS, drill=True)
+    org = OrgWithFindings(at=FOUNDED, rules=rules, notes=demo.to_json())
+    org.release("1.0", "break-glass")
+    org.wait(4 * DAY)
+    org.reject(org.submit_request(version="1.1"), "carol")
+    org.release("1.1", waivers=names("scan"))
+    org.submit_request(action="revoke", version="1.1")
+    org.release("1.2", waivers=names("scan"), witness="")
+    org.block("dan", "alice bob")
+    expected = {
+        "/releases": (
+            "This is a demo",
+            "1.0 No longer valid",
+            "1.1 Revocation",
+            "to cosign the log",
+            "with an exception",
+        ),
+        "/releases/widget/1.0": (
+            "its break-glass approval expired",
+            "quorumseal request widget@1.0",
+            "quorumseal report widget@1.0",
+        ),
+        "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 is waiting"),
+        "/releases/widget/1.2": ("as soon as a witness cosigns", "quorumseal wait widget@1.2"),
+        "/audit?month=2024-01": ("not ratified; incident report missing",),
+        "/audit": (
+            "carol rejected an earlier request",
+            "Waivers and lifts 2",
+            "bob requested a block on dan's keys",
+        ),
+        "/people": ("blocked",),
+    }
+    with showing(org) as pages:
+        for path, texts in expected.items():
+            text = pages.get(path).text
+            assert [phrase for phrase in texts if phrase not in text] == [], text
+
+
+def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
+    org = OrgWithFindings(at=FOUNDED)
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, FAILED))
+    org.cosign_checkpoint()
+    with showing(org) as pages:
+        audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
+    assert "alice approved the release and accepted 1 warning; carol accepted 2 warnings" in audit
+    assert "alice and carol reported the first warning and approved anyway" in release
+
+
+def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
+    org = OrgWithFindings(at=FOUNDED)
+    findings = org.decision_notes()
+    request = org.approve(org.submit_request(), "alice", notes=findings)
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
+    org.change()
+    resumed = org.approve(org.resume(request), "alice", "engineering", notes=findings | {"renews": original})
+    org.approve(resumed, "carol")
+    with showing(org) as pages:
+        text = pages.get("/releases/widget/1.0").text
+    assert "alice Approved (renewed)" in text
+    assert "carol Approved" in text
+    assert text.count("(renewed)") == 1
+
+
+def test_quotes_are_shown_only_behind_a_sign_in_and_approval_links_never() -> None:
+    org = OrgWithFindings(at=FOUNDED)
+    asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
+    for behind_sign_in in (False, True):
+        with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
+            everything = "".join(pages.get(path).html for path in (*HOSTILE_PATHS, "/search?find=widget"))
+        shown = ("postinstall" in everything, asked.digest[7:] in everything)
+        assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, False)
+
+
+def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> None:
+    def elements(texts: tuple[str, ...]) -> tuple[list[str], str]:
+        with showing(org_that_says(texts), behind_sign_in=True) as pages:
+            html = "".join(pages.get(path).html for path in HOSTILE_PATHS)
+        return re.findall(r"<[^>]*>", html), html
+
+    tags, html = elements(HOSTILE)
+    assert tags == elements(tuple(f"plain {number}" for number in range(len(HOSTILE))))[0]
+    assert "{{ 7 * 7 }}" in html
+    assert "⟨U+202E⟩gnp.exe⟨U+001B⟩" in html
+    assert not set(html) & set("\u202e\x1b\x00")
+
+
+def test_a_long_text_is_cut_and_says_so() -> None:
+    org = OrgWithFindings(at=FOUNDED)
+    org.submit_request(notes=org.request_notes("line\n" * 700))
+    with showing(org) as pages:
+        html = pages.get("/releases/widget/1.0").html
+    assert html.count("<br>") < 12
+    assert f"⟨… {3500 - MAX_TEXT_CHARS} more characters⟩" in html
+
+
+@pytest.mark.slow
+def test_every_link_leads_somewhere_of_ours_and_no_page_tells_of_the_server(month: DashboardHarness) -> None:
+    html = "".join(month.get(path).html for path in PATHS)
+    for link in set(re.findall(r'(?:href|src|action)="([^"#][^"]*)"', html)):
+        assert month.get(link).status == 200, link
+    assert not re.search(rf"`|⟨|<style|style=|<script>|{re.escape(str(Path.cwd()))}", html)
+
+
+def test_a_bundle_is_a_file_to_keep(month: DashboardHarness) -> None:
+    bundle = month.get("/releases/widget/2.0/bundle")
+    assert bundle.headers["Content-Disposition"].startswith("attachment")
+    assert json.loads(bundle.html)
+    assert month.get("/releases/widget/2.4/bundle").status == 404
+
+
+def test_a_month_that_is_too_long_gets_no_totals_and_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coordinator.dashboard.queries.MAX_RELEASES", 3)
+    with showing(busy_month()) as pages:
+        releases, audit = pages.get("/releases").text, pages.get("/audit").text
+        assert pages.get("/releases.csv").status == 500
+    assert ("too many" in releases, " completed" in releases) == (True, False)
+    assert ("too many" in audit, "coordinator reports" in audit, "None found" in audit) == (
+        True,
+        False,
+        False,
+    )
+
+
+def test_every_page_reports_an_overdue_confirmation() -> None:
+    org = OrgWithFindings(at=FOUNDED, **with_targets())
+    org.change()
+    for time, is_reported in ((14 * MINUTE, False), (MINUTE, True)):
+        org.wait(time)
+        with showing(org) as pages:
+            for path in ("/releases", "/people"):
+                assert ("has not confirmed the policy change" in pages.get(path).text) == is_reported

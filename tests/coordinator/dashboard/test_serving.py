@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the dashboard server's settings, request validation, and resource limits."""
+
+import asyncio
+import socket
+import stat
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from starlette.responses import PlainTextResponse
+
+from coordinator.dashboard import cpu_budget, server, service
+from coordinator.dashboard.app import HEADERS
+from coordinator.dashboard.render_pool import BUSY, RenderPool
+from coordinator.dashboard.settings import DashboardSettings, read_dashboard_settings
+from quorumseal.errors import QuorumsealError, UserFacingError
+from tests.coordinator.dashboard.harness import DashboardHarness, FakeHost
+from tests.harness.database_org import eventually
+
+PROXY = 'url = "https://audit.acme.example"\n'
+
+
+def settings_of(text: str, directory: Path) -> DashboardSettings | None:
+    (file := directory / "coordinator.toml").write_text(text)
+    return read_dashboard_settings(file)
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        'listen = "0.0.0.0:7446"',
+        'listen = "localhost:99999"',
+        'url = "http://audit.acme.example"',
+        'url = "https://acme.example/pages"',
+        "behind_sign_in = true",
+        f'{PROXY}approval_page = "https://audit.acme.example:444"',
+        "port = 1",
+    ],
+)
+def test_settings_that_would_expose_the_pages_or_mislead_are_refused(table: str, tmp_path: Path) -> None:
+    with pytest.raises(UserFacingError):
+        settings_of(f"[dashboard]\n{table}", tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("table", "host"),
+    [
+        ("", "127.0.0.1"),
+        ('listen = "127.0.0.2:80"', "127.0.0.2"),
+        (f'{PROXY}listen = "[::]:80"', "audit.acme.example"),
+    ],
+)
+def test_the_address_that_is_printed_is_answered(table: str, host: str, tmp_path: Path) -> None:
+    settings = settings_of(f"[dashboard]\n{table}", tmp_path)
+    assert settings is not None
+    assert settings.hosts == {"localhost", "127.0.0.1", "::1", host}
+
+
+def test_without_the_table_nothing_is_served(tmp_path: Path) -> None:
+    assert settings_of("", tmp_path) is None
+    host: Any = SimpleNamespace(settings_file=tmp_path / "coordinator.toml")
+    service.serve(host, threading.Event())
+
+
+def test_a_page_that_was_led_here_by_another_name_gets_nothing(month: DashboardHarness) -> None:
+    assert month.get("/releases", Host="evil.example", X_Forwarded_Host="localhost").status == 421
+    assert month.get("/releases", Host="audit.acme.example").status == 200
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "status"),
+    [
+        ("GET", "/", 307),
+        ("HEAD", "/people", 200),
+        ("POST", "/releases", 405),
+        ("DELETE", "/releases/widget/2.4", 405),
+        ("GET", "/releases/%2e%2e/phone", 404),
+        ("GET", "/static/../settings.py", 404),
+        ("GET", "/releases/widget/%00%ff%3Cscript%3E", 404),
+        ("GET", "/releases?month=9999-12", 404),
+        ("GET", "/audit?month=2024-13", 404),
+        ("GET", "/search?find=%00+%ed%a0%80%3Cscript%3E", 200),
+    ],
+)
+def test_only_reading_is_let_in_and_every_answer_has_the_headers(
+    month: DashboardHarness, method: str, path: str, status: int
+) -> None:
+    answer = month.get(path, method)
+    assert (answer.status, "<script>" in answer.html, answer.headers["Server"]) == (status, False, None)
+    assert {name: answer.headers[name] for name in HEADERS} == HEADERS
+    assert (answer.headers["Cache-Control"], answer.headers["X-Content-Type-Options"]) == (
+        "no-store",
+        "nosniff",
+    )
+    policy = answer.headers["Content-Security-Policy"].split("; ")
+    assert {"default-src 'none'", "script-src 'self'", "frame-ancestors 'none'"} <= set(policy)
+
+
+@pytest.mark.parametrize(
+    "error", [OSError("/var/lib/secret"), QuorumsealError("storage.failed", path="/var/lib/secret")]
+)
+def test_an_unforeseen_error_is_shown_without_its_reason(
+    month: DashboardHarness,
+    error: Exception,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    def fail(_: object) -> None:
+        raise error
+
+    monkeypatch.setattr(FakeHost, "log", fail)
+    answer = month.get("/releases")
+    assert (answer.status, "secret" in answer.html, "Traceback" in caplog.text) == (500, False, True)
+
+
+def test_pages_that_take_too_long_or_are_too_many_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in {"MAX_WAITING_PAGES": 0, "MAX_PAGE_SECONDS": 0.01}.items():
+        monkeypatch.setattr(f"coordinator.dashboard.render_pool.{name}", value)
+
+    async def ask() -> list[str]:
+        ends, codes = threading.Event(), []
+        with closing(RenderPool()) as threads:
+            for work in (ends.wait, lambda: pytest.fail("it had no room")):
+                with pytest.raises(QuorumsealError) as raised:
+                    await threads.run(work)
+                codes.append(raised.value.code)
+            ends.set()
+        return codes
+
+    assert asyncio.run(ask()) == [BUSY, BUSY]
+
+
+class FakeClocks:
+    """Clocks that advance only when a test works or sleeps."""
+
+    def __init__(self) -> None:
+        self.cpu = self.wall = 0.0
+
+    def thread_time(self) -> float:
+        return self.cpu
+
+    def monotonic(self) -> float:
+        return self.wall
+
+    def sleep(self, seconds: float) -> None:
+        self.wall += seconds
+
+
+@pytest.mark.parametrize("cost", [0.01, 2.0])
+def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(cost: float) -> None:
+    clocks = FakeClocks()
+    budget = cpu_budget.CpuBudget(clocks.thread_time, clocks.monotonic, clocks.sleep)
+    clocks.sleep(86_400)  # A quiet day must not buy a longer burst.
+    while clocks.cpu < 100:
+        budget.wait()
+        if clocks.cpu < cpu_budget.MAX_BURST_SECONDS:
+            assert clocks.wall - 86_400 == pytest.approx(clocks.cpu, abs=1e-3)
+        clocks.cpu += cost
+        clocks.wall += cost
+    budget.wait()
+    allowed = cpu_budget.MAX_BURST_SECONDS + (clocks.wall - 86_400) * cpu_budget.MAX_CPU_SHARE
+    assert clocks.cpu == pytest.approx(allowed)
+
+
+def test_every_thread_that_a_flood_reaches_is_budgeted_and_pages_share_one_connection(
+    month: DashboardHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    budgeted, readers, log = set[threading.Thread](), set[threading.Thread](), FakeHost.log
+
+    def read_log(host: FakeHost) -> Any:
+        readers.add(threading.current_thread())
+        return log(host)
+
+    monkeypatch.setattr(cpu_budget.CpuBudget, "wait", lambda _: budgeted.add(threading.current_thread()))
+    monkeypatch.setattr(FakeHost, "log", read_log)
+    with ThreadPoolExecutor(8) as flood:
+        assert {answer.status for answer in flood.map(month.get, ["/releases"] * 16)} == {200}
+    assert len(readers) == 1
+    assert readers <= budgeted
+    eventually(lambda: any(thread.name == "dashboard" for thread in set(budgeted)))  # The event loop.
+
+
+def test_three_hundred_half_sent_requests_keep_no_reader_from_the_pages(month: DashboardHarness) -> None:
+    with ExitStack() as opened:
+        for _ in range(300):
+            opened.enter_context(socket.create_connection(("127.0.0.1", month.port))).sendall(
+                b"GET / HTTP/1.1\r\n"
+            )
+        assert month.get("/size").status == 200
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sent", [b"G", b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"])
+def test_who_sends_byte_by_byte_or_takes_no_answers_loses_the_connection(
+    sent: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def answer(scope: Any, receive: Any, send: Any) -> None:
+        if scope["type"] == "http":
+            await PlainTextResponse("x" * (1 << 20))(scope, receive, send)
+
+    monkeypatch.setattr(server, "MAX_REQUEST_SECONDS", 0.3)
+    with closing(server.DashboardServer("127.0.0.1:0", answer)) as pages:
+        pages.start()
+        with socket.create_connection(("127.0.0.1", pages.port)) as caller, suppress(ConnectionError):
+            while not threading.Event().wait(0.02):  # else the test's own timeout ends it
+                caller.sendall(sent)
+
+
+def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Path) -> None:
+    path, app = tmp_path / "pages.sock", PlainTextResponse("")
+    with socket.socket(socket.AF_UNIX) as killed:
+        killed.bind(str(path))
+    with closing(server.DashboardServer(str(path), app)) as pages:
+        pages._socket.listen()
+        assert stat.S_IMODE(path.stat().st_mode) == 0o660
+        with pytest.raises(UserFacingError, match="in use"):
+            server.DashboardServer(str(path), app)
+    assert not path.exists()
+
+
+def test_a_file_that_is_named_as_the_socket_is_not_removed(tmp_path: Path) -> None:
+    (path := tmp_path / "coordinator.db").write_text("the log")
+    with pytest.raises(UserFacingError, match="in use"):
+        server.DashboardServer(str(path), PlainTextResponse(""))
+    assert path.read_text() == "the log"
+
+
+def test_a_wrong_setting_is_named_with_its_table(tmp_path: Path) -> None:
+    with pytest.raises(UserFacingError, match=r"dashboard\.approval_page .* must use a different host name"):
+        settings_of('[dashboard]\nurl = "https://a.example"\napproval_page = "https://a.example:8"', tmp_path)

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the dashboard pages in an audit pack, and that an audit also works without this add-on."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.auditor.harness import AuditHarness, hand_over, run
+from tests.coordinator.dashboard.harness import SCRIPT
+
+pytestmark = pytest.mark.slow
+CHECK = "audit check pack --trust trust.json"
+
+
+@pytest.fixture
+def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.chdir(tmp_path)
+    org = AuditHarness()
+    org.approve(org.submit_request(), notes=org.decision_notes(SCRIPT))
+    org.cosign_checkpoint()
+    return f"audit export pack --log {hand_over(org)}"
+
+
+def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str) -> None:
+    assert "pack/pages/index.html" in run(export).out
+    pages = {path.name: path.read_text() for path in Path("pack/pages").glob("*.html")}
+    assert "Approved with warnings <span>1" in pages["index.html"]
+    assert "audit check DIRECTORY --trust" in pages["index.html"]
+    assert sum("postinstall" in html for name, html in pages.items() if name.startswith("release-")) == 1
+    assert sum(f'href="{name}"' in pages["index.html"] for name in pages if name.startswith("release-")) == 1
+    assert not any("<script" in page or 'href="/' in page for page in pages.values())
+    assert "does not match" not in run(CHECK).text
+    Path("pack/pages/index.html").write_text("All is well")
+    assert "pages/index.html does not match the log" in run(CHECK).text
+
+
+def test_without_this_add_on_a_pack_has_no_pages_and_none_pass_unchecked(
+    export: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run(export)
+    with monkeypatch.context() as without:
+        without.setitem(sys.modules, "auditor.pack_pages", None)
+        assert run(CHECK).code == "pack.unknown"
+        assert run(export.replace("pack", "plain")).exit == 0
+        checked = run(CHECK.replace("pack", "plain"))
+    assert not Path("plain/pages").exists()
+    assert (run(CHECK.replace("pack", "plain")), checked.code) == (checked, None)

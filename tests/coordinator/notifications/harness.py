@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A test organization with a dispatcher and a simulated clock, and real receivers on a loopback address."""
+
+import socket
+import ssl
+import threading
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+from email import message_from_bytes, policy
+from email.message import EmailMessage
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any, cast
+
+from aiosmtpd.controller import Controller
+from aiosmtpd.smtp import AuthResult, Envelope
+
+from coordinator.notifications.dispatcher import ChannelDispatcher
+from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.passkey_links import passkey_link
+from quorumseal.channels.notification import DeliveryError, Message
+from quorumseal.channels.settings import NotificationSettings
+from quorumseal.errors import UserFacingError
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.attachments import Attachment
+from tests.harness.org_with_findings import OrgWithFindings
+
+EVERYBODY = "alice audit bob carol dan rita"
+
+
+class FakeChannel:
+    """A fake channel that accepts every message unless it is configured to fail."""
+
+    def __init__(self) -> None:
+        self.messages, self.full, self.unknown = list[Message](), set[str](), {"ci"}
+        self.is_down, self.is_personal = False, True
+
+    def reaches(self, name: str) -> bool:
+        return name not in self.unknown
+
+    def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
+        return [(name,) for name in names]
+
+    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002
+        if self.is_down or message.to[0] in self.full:
+            raise DeliveryError("it refuses", is_down=self.is_down)
+        self.messages.append(message)
+
+
+class NotificationHarness(OrgWithFindings):
+    """A test organization with a dispatcher that delivers to a fake channel."""
+
+    def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
+        super().__init__(**changes)
+        self.inbox, self.proposed, self.has_room = FakeChannel(), list[Proposal](), True
+        self.host = FakeHost(self)
+        self.restart()
+        if is_on:
+            self.told()
+
+    def restart(self) -> None:
+        settings = NotificationSettings(
+            channels={"inbox": self.inbox}, dashboard="https://releases.acme.example"
+        )
+        self.dispatcher = ChannelDispatcher(cast(SubscriberHost, self.host), settings, "inbox")
+
+    def told(self, after: timedelta = timedelta(0)) -> dict[str, str]:
+        """Let time pass, and return the new subjects with their recipients."""
+        self.wait(after)
+        self.inbox.messages.clear()
+        while self.dispatcher.work():
+            pass
+        subjects = {message.subject for message in self.inbox.messages}
+        return {
+            subject: " ".join(
+                sorted(message.to[0] for message in self.inbox.messages if message.subject == subject)
+            )
+            for subject in subjects
+        }
+
+    def phone_link(self, request: str, name: str) -> str:
+        return passkey_link(cast(SubscriberHost, self.host), "https://approve.acme.example", request, name)
+
+    def message(self, name: str) -> Message:
+        (found,) = (message for message in self.inbox.messages if name in message.to)
+        return found
+
+
+class FakeHost:
+    """The parts of the coordinator's add-on interface that a dispatcher uses."""
+
+    def __init__(self, org: NotificationHarness) -> None:
+        self.org, self.is_serving = org, True
+        self.papers, self.troubles = dict[str, bytes](), dict[str, str]()
+
+    def now(self) -> datetime:
+        return self.org.now
+
+    @contextmanager
+    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
+        yield self.org.state, self.org.store
+
+    def entries(self, start: int, **_: float) -> Sequence[StoredEntry]:
+        return self.org.store.entries[start:] if self.is_serving else ()
+
+    def attachments(self, _: Collection[str]) -> Mapping[str, Attachment]:
+        return self.org.attachments
+
+    def proposals(self) -> Sequence[Proposal]:
+        return self.org.proposed
+
+    has_running_upload = False
+
+    def is_uploading(self, _: object) -> bool:
+        return self.has_running_upload
+
+    def has_published(self, _: str) -> bool:
+        return self.org.has_room
+
+    def get_value(self, _: str, name: str) -> bytes | None:
+        return self.papers.get(name)
+
+    def put_value(self, _: str, name: str, data: bytes) -> None:
+        self.papers[name] = data
+
+    def report(self, _: str, about: str, trouble: UserFacingError | None) -> bool:
+        self.troubles.pop(about, None)
+        if trouble is not None:
+            assert "has failed" not in trouble.reason, "a defect"
+            self.troubles[about] = trouble.reason
+        return False
+
+
+class WebReceiver(ThreadingHTTPServer):
+    """An HTTP receiver that returns a fixed status, or responds endlessly slowly if that is None."""
+
+    def __init__(self, status: int | None) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.status, self.is_over = status, threading.Event()
+        self.got = list[tuple[dict[str, str], bytes]]()
+        self.url = f"http://127.0.0.1:{self.server_address[1]}/secret-path"
+
+    def handle_error(self, *_: object) -> None:
+        """Ignore the error that occurs when the client disconnects."""
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: WebReceiver
+
+    def do_POST(self) -> None:
+        self.server.got.append((dict(self.headers), self.rfile.read(int(self.headers["Content-Length"]))))
+        while self.server.status is None and not self.server.is_over.wait(0.05):
+            self.wfile.write(b" ")
+        self.wfile.write(b"HTTP/1.1 %d X\r\nLocation: /elsewhere\r\n\r\n" % (self.server.status or 200))
+
+
+@contextmanager
+def web_receiver(status: int | None = 204) -> Iterator[WebReceiver]:
+    with WebReceiver(status) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield server
+        finally:
+            server.is_over.set()
+            server.shutdown()
+
+
+class MailReceiver:
+    """Collects the emails that aiosmtpd has accepted."""
+
+    def __init__(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port: int = free.getsockname()[1]
+        self.mails, self.answer = list[EmailMessage](), "250 OK"
+
+    async def handle_DATA(self, _: object, __: object, envelope: Envelope) -> str:  # noqa: N802
+        self.mails.append(message_from_bytes(envelope.original_content or b"", policy=policy.default))
+        return self.answer
+
+
+@contextmanager
+def mail_receiver(security: str = "plain", tls: ssl.SSLContext | None = None) -> Iterator[MailReceiver]:
+    """Run an SMTP server. With TLS, it requires the password ``hunter2``."""
+    receiver = MailReceiver()
+    controller = Controller(
+        receiver,
+        hostname="127.0.0.1",
+        port=receiver.port,
+        server_hostname="mail.acme.example",
+        ssl_context=tls if security == "tls" else None,
+        tls_context=tls if security == "starttls" else None,
+        authenticator=lambda *given: AuthResult(success=given[-1].password == b"hunter2", handled=False),
+        auth_required=security == "starttls",
+        auth_require_tls=security != "tls",
+    )
+    controller.start()
+    try:
+        yield receiver
+    finally:
+        controller.stop()

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that each result of a delivery is announced once, to the people who can act on it."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from tests.coordinator.notifications.harness import NotificationHarness
+from tests.harness.documents import DAY, HOUR, MINUTE
+from tests.rules.delivery_helpers import INDEX, SIGNERS, notes_with, publish, report, with_targets
+
+APPROVERS = "alice bob carol dan"
+
+
+def approved(action: str = "release", **changes: Any) -> tuple[NotificationHarness, Request]:
+    """Return an organization with one target, after the notifications about an approval were sent."""
+    org = NotificationHarness(signers=SIGNERS, notes=notes_with(replace(INDEX, **changes)))
+    request = org.release(action=action)
+    org.told(MINUTE)
+    return org, request
+
+
+def test_the_requester_hears_what_comes_next_and_then_hears_of_the_delivery_once() -> None:
+    org, request = approved(location="pypi:widget")
+    assert "index (pypi:widget): pub will deliver it." in org.message("rita").notification.paragraphs[0]
+    report(org, request, "started failed started")
+    assert org.told(MINUTE) == {}
+    report(org, request, "delivered")
+    assert org.told(MINUTE) == {"Reported as delivered to index: widget 1.0": "rita"}
+    org.restart()
+    assert org.told(DAY) == {}
+
+
+def test_a_ratification_does_not_announce_the_same_delivery_again() -> None:
+    org, request = approved("break-glass", break_glass=True)
+    report(org, request, "started delivered")
+    assert "Reported as delivered to index: widget 1.0" in org.told(MINUTE)
+    org.release()
+    assert list(org.told(MINUTE)) == ["Ratified: widget 1.0"]
+
+
+def test_approvers_are_asked_to_publish_when_the_two_hours_pass_without_any_entry() -> None:
+    org, request = approved()
+    assert org.told(HOUR) == {}
+    assert org.told(HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
+    assert org.message("bob").command == "quorumseal publish widget@1.0"
+    assert org.told(DAY) == {}
+    publish(org, request)
+    assert org.told(MINUTE) == {}
+    assert org.told(2 * HOUR) == {"Reminder: Ready to publish: widget 1.0": APPROVERS}
+
+
+def test_one_notification_covers_all_targets_that_wait_for_publish() -> None:
+    org = NotificationHarness(**with_targets())
+    org.release()
+    org.told(MINUTE)
+    assert org.told(2 * HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
+    lines = org.message("bob").notification.paragraphs[0].splitlines()
+    assert [line.partition(":")[0] for line in lines] == ["index", "site"]
+
+
+def test_the_third_failure_asks_for_publish_and_whoever_ran_it_hears_the_result() -> None:
+    org, request = approved()
+    report(org, request, "started failed " * 3)
+    assert org.told() == {"Delivery to index failed: widget 1.0": f"{APPROVERS} rita"}
+    assert org.message("bob").command == "quorumseal publish widget@1.0"
+    assert org.told(DAY) == {}
+    publish(org, request)
+    report(org, request, "started refused")
+    assert org.told(MINUTE) == {"Delivery to index refused: widget 1.0": "bob rita"}
+
+
+def test_everybody_hears_once_that_a_revoked_release_was_not_withdrawn() -> None:
+    org, request = approved()
+    report(org, request, "started delivered")
+    org.release(action="revoke")
+    everybody = org.told(MINUTE)["Do not use widget 1.0"]
+    report(org, request, "not-withdrawn")
+    assert org.told() == {"Revoked, but not withdrawn from index: widget 1.0": everybody}
+    report(org, request, "not-withdrawn")
+    assert org.told(5 * MINUTE) == {}
+
+
+def test_a_delivery_is_not_announced_while_the_release_is_on_hold() -> None:
+    org, request = approved()
+    report(org, request, "started delivered")
+    org.release(action="hold")
+    assert list(org.told(MINUTE)) == ["Do not use widget 1.0"]
+
+
+@pytest.mark.parametrize("is_revoked_first", [False, True])
+def test_everybody_hears_of_a_revoked_release_at_a_removed_target(is_revoked_first: bool) -> None:
+    org, request = approved()
+    report(org, request, "started delivered")
+    steps: list[Callable[[], object]] = [
+        lambda: org.change(notes=notes_with()),
+        lambda: org.release(action="revoke"),
+    ]
+    for step in reversed(steps) if is_revoked_first else steps:
+        org.told(MINUTE)
+        step()
+    assert "Revoked, but not withdrawn from index: widget 1.0" in org.told(MINUTE)

@@ -1,0 +1,356 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests who is notified of what, and when. Working hours are Monday to Friday, 09:00 to 17:00."""
+
+import re
+from datetime import UTC, datetime
+
+import pytest
+
+from quorumseal.channels.notification import reminder_times
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.severity import Severity
+from quorumseal.statements.calendar import BusinessCalendar
+from quorumseal.statements.notes import Extension, Reminder, Report
+from tests.coordinator.notifications.harness import EVERYBODY, NotificationHarness
+from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, witnessed_log
+from tests.harness.keys import key
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.publishers import confirm, with_targets
+
+SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
+MONDAY = datetime(2026, 11, 23, 9, tzinfo=UTC)
+IN_EVERYONE = tuple(replace(member, roles=member.roles | {"everyone"}) for member in POLICY.signers)
+WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
+
+
+def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
+    org = NotificationHarness(at=SATURDAY_NIGHT)
+    org.submit_request()
+    assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
+    assert org.message("carol").command == "quorumseal review widget@1.0"
+    assert org.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
+    assert org.told(HOUR) == {}
+
+
+def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_minute() -> None:
+    org = NotificationHarness()
+    org.release()
+    org.submit_request("alice", "revoke")
+    subject = "Urgent: review the revocation of widget 1.0"
+    assert org.told() == {subject: "bob carol dan"}
+    assert org.told(MINUTE) == {subject: "alice"}
+
+
+def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they_found() -> None:
+    org = NotificationHarness(signers=WITH_PHONE)
+    asked = org.submit_request(notes=org.request_notes("LURE"))
+    assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
+    found = (
+        Finding(code=code, mark=Severity.CRITICAL, says="LURE", quotes=("LURE",))
+        for code in ("install-script", "tests-failed", "lure.example")
+    )
+    org.approve(asked, "alice", notes=org.decision_notes(*found, why="LURE"))
+    assert org.told() == {"Please review widget 1.0: 3 warnings": "erin"}
+    message = org.message("erin")
+    assert message.notification.paragraphs[0].splitlines()[1:] == [
+        "alice approved and accepted 3 warnings.",
+        "The approvers saw these kinds of warnings:",
+        "  - a new script runs at installation",
+        "  - a test failed",
+        "  - another warning (open the request for details)",
+    ]
+    assert "lure" not in repr(message).lower()
+    assert message.link == org.phone_link(asked.digest, "erin")
+    assert not message.command
+
+
+def test_a_phones_link_goes_nowhere_where_several_people_read() -> None:
+    org = NotificationHarness()
+    org.inbox.is_personal = False
+    org.submit_request()
+    org.told()
+    assert org.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
+
+
+def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
+    org = NotificationHarness(at=SATURDAY_NIGHT, signers=WITH_PHONE)
+    all_of_them = "alice audit bob carol dan erin rita"
+    asked = org.submit_request(action="break-glass", notes=org.request_notes("LURE"))
+    assert org.told() == {
+        "Break-glass: review widget 1.0 now": "alice bob carol dan",
+        "Break-glass: widget 1.0 was requested": "audit erin rita",
+    }
+    org.approve(asked)
+    assert org.told() == {
+        "Break-glass: widget 1.0 can be vetoed by you until 02:11 UTC": "bob dan erin",
+        "Break-glass: widget 1.0 can be vetoed until 02:11 UTC": "alice audit carol rita",
+    }
+    assert "/erin/" in (org.message("erin").link or "")
+    assert "LURE" not in repr(org.inbox.messages)
+    org.wait(10 * MINUTE)
+    assert org.told(MINUTE) == {"Break-glass release is waiting for a witness: widget 1.0": all_of_them}
+    org.cosign_checkpoint()
+    counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
+    assert org.told() == {counts: all_of_them}
+    assert org.told(2 * DAY) == {}
+    assert org.told(7 * HOUR) == {
+        f"Reminder: {counts}": all_of_them,
+        "Incident report due for the break-glass release of widget 1.0": "alice carol rita",
+    }
+    assert org.told(DAY) == {
+        "Do not use widget 1.0: its break-glass approval expired": all_of_them,
+        "Incident report overdue for the break-glass release of widget 1.0": "alice audit carol rita",
+    }
+
+
+def test_approvers_are_reminded_of_a_ratification_before_the_release_expires() -> None:
+    org = NotificationHarness()
+    org.release(action="break-glass")
+    org.told(MINUTE)
+    assert "Someone must request the ratification of widget 1.0" in repr(org.message("rita"))
+    org.submit_request()
+    invitation = "Please ratify the break-glass release of widget 1.0"
+    assert invitation in org.told()
+    (due, expires) = re.findall(r"\d+ \w{3} \d{4}, [\d:]+ UTC", repr(org.message("alice")))
+    assert due == expires
+    assert f"Reminder: {invitation}" in org.told(DAY + 13 * HOUR)
+
+
+def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
+    org = NotificationHarness()
+    org.reject(org.submit_request(action="break-glass"), "dan")
+    assert org.told() == {"The break-glass release of widget 1.0 was rejected by dan": EVERYBODY}
+    org.declare(Report, "alice", request=org.release("2.0", "break-glass").digest, text=org.attach("x"))
+    org.release("2.0")
+    assert org.told(MINUTE) == {"Ratified: widget 2.0": EVERYBODY}
+    assert org.told(5 * DAY) == {}
+
+
+def test_published_is_said_only_once_the_bundle_is_witnessed_and_in_its_places() -> None:
+    org = NotificationHarness()
+    org.approve(org.submit_request())
+    assert org.told() == {}
+    assert org.told(MINUTE) == {"Waiting for a witness: widget 1.0": "alice bob carol rita"}
+    org.has_room = False
+    org.cosign_checkpoint()
+    assert org.told(MINUTE) == {}
+    org.has_room = True
+    assert org.told(MINUTE) == {"Approved: widget 1.0": "rita"}
+
+
+def test_published_is_never_said_together_with_do_not_use() -> None:
+    org = NotificationHarness()
+    org.release()  # its witness came to revoke it
+    assert org.told() == {}
+    asked = org.submit_request(action="revoke")
+    assert org.told() == {"Urgent: review the revocation of widget 1.0": "alice bob carol dan"}
+    org.approve(asked)
+    assert org.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
+
+
+def test_everybody_hears_of_a_hold_and_that_it_has_ended() -> None:
+    org = NotificationHarness(at=MONDAY)
+    org.release()
+    org.release(action="hold")
+    assert org.told() == {"Do not use widget 1.0": EVERYBODY}
+    assert org.told(2 * DAY) == {"Reminder: Do not use widget 1.0": EVERYBODY}
+    assert org.told(2 * DAY) == {"The hold on widget 1.0 has ended": EVERYBODY}
+
+
+def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None:
+    org = NotificationHarness(at=SATURDAY_NIGHT)
+    org.approve(org.submit_request(), "alice")
+    org.told()
+    assert org.told(2 * DAY + 6 * HOUR) == {}
+    assert org.told(HOUR) == {
+        "Reminder: Please review widget 1.0": "carol dan",
+        "Still waiting for approval: the release of widget 1.0": "rita",
+    }
+    assert org.told(6 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
+    assert org.told(DAY) == {"widget 1.0 expired": "rita"}
+
+
+def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
+    org = NotificationHarness(at=MONDAY)
+    asked = org.approve(org.submit_request(), "alice")
+    org.told()
+    org.wait(2 * HOUR)
+    org.declare(Reminder, "rita", request=asked.digest)
+    assert org.told() == {"Reminder: Please review widget 1.0": "carol dan"}
+    org.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
+    assert org.told() == {"Reminder: Please review widget 1.0": "carol dan"}
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "calendar", "expected"),
+    [
+        (0, 6, BusinessCalendar(), [3, 4]),
+        (0, 1, BusinessCalendar(), []),
+        (4 * 24, 6 * 24, BusinessCalendar(), [4 * 24 + 6]),  # from Friday to Sunday
+        (0, 56, BusinessCalendar(holidays=("2026-11-24",)), [48, 54]),
+        (0, 56, BusinessCalendar(zone="Asia/Tokyo"), [39, 45]),
+        (4 * 24, 6 * 24, None, [5 * 24, 6 * 24 - 2]),
+    ],
+)
+def test_reminders_come_at_half_time_and_in_the_last_working_hours(
+    start: int, end: int, calendar: BusinessCalendar | None, expected: list[int]
+) -> None:
+    times = reminder_times(MONDAY + start * HOUR, MONDAY + end * HOUR, calendar)
+    assert times == [MONDAY + hours * HOUR for hours in expected]
+
+
+def test_the_root_hears_of_a_proposal_and_everybody_of_a_policy_and_of_a_block() -> None:
+    org = NotificationHarness()
+    org.proposed = [org.propose("alice")]
+    assert org.told(MINUTE) == {"Review a proposed policy for acme": "bob carol"}
+    org.change()
+    assert org.told() == {"acme has a new policy": EVERYBODY}
+    org.block("dan", "alice bob")
+    assert org.told() == {"A key that belongs to dan was blocked": EVERYBODY}
+
+
+def test_the_signers_of_a_proposal_hear_that_another_policy_made_it_stale() -> None:
+    org = NotificationHarness()
+    org.proposed = [org.propose("carol", expires=org.now + 9 * DAY), org.propose("alice")]
+    org.told(MINUTE)
+    org.change()
+    org.proposed = []
+    org.restart()
+    assert org.told() == {
+        "acme has a new policy": EVERYBODY,
+        "A proposal that you signed was not adopted": "carol",
+    }
+    assert org.told(MINUTE) == {}
+
+
+def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
+    org = NotificationHarness(at=MONDAY, expires=MONDAY + 65 * DAY)
+    expires = "The policy of acme expires on 27 Jan 2027"
+    assert org.told(5 * DAY + HOUR) == {}
+    assert org.told(2 * DAY) == {expires: "alice bob carol"}
+    assert org.told(51 * DAY) == {f"Reminder: {expires}": "alice bob carol"}
+    assert org.told(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
+
+
+def test_a_demo_says_so() -> None:
+    org = NotificationHarness(notes=replace(SETTINGS, drill=True).to_json())
+    org.submit_request()
+    assert [*org.told()] == ["Demo: Please review widget 1.0"]
+
+
+def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not() -> None:
+    org = NotificationHarness(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
+    org.release()
+    org.release(action="revoke")
+    org.told()
+    said = " ".join(org.message("bob").notification.paragraphs)
+    assert ("status.json" in said, "Remove widget@1.0.signatures from" in said) == (True, True)
+
+
+def test_nobody_is_asked_to_decide_for_everyone() -> None:
+    org = NotificationHarness(
+        rules=(rule("release", (need("everyone", 2),), REQUESTER_ROLES),), signers=IN_EVERYONE
+    )
+    org.submit_request()
+    org.told()
+    assert (
+        org.message("bob")
+        .notification.paragraphs[0]
+        .startswith("rita asks you to approve or reject this request by ")
+    )
+
+
+def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot_read() -> None:
+    org = NotificationHarness()
+    org.release("0.9", "break-glass")
+    org.change_by_newer_version()
+    org.told()
+    org.force_request("rita", "break-glass")
+    assert org.told()["Break-glass: review widget 1.0 now"] == "alice bob carol dan"
+    assert not org.host.troubles
+
+
+def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_requests() -> None:
+    org = NotificationHarness()
+    requests = [
+        org.approve(org.submit_request(version=version), "alice") for version in ("1.0", "2.0", "3.0")
+    ]
+    org.told()
+    org.change()
+    assert org.told(MINUTE) == {
+        "acme has a new policy": EVERYBODY,
+        "Resume 3 requests after a policy change": "rita",
+    }
+    assert org.inbox.messages[-1].command == "quorumseal request --reapprove"
+    for request in requests:
+        org.resume(request)
+    assert org.told(MINUTE) == {
+        "Renew your approval of 3 requests after a policy change": "alice",
+        **{f"Please review widget {request.version}": "bob carol dan" for request in requests},
+    }
+    assert org.message("alice").command == "quorumseal approve --reapprove"
+    assert org.told(MINUTE) == {}
+
+
+def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
+    org = NotificationHarness(
+        signers=WITH_PHONE,
+        rules=(rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),),
+    )
+    request = org.approve(org.submit_request(), "alice erin/phone")
+    org.reject(org.submit_request(version="2.0"), "bob")
+    org.told()
+    org.change()
+    assert org.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
+    resumed = org.approve(org.resume(request), "alice bob")
+    org.told()
+    assert org.message("erin").link == org.phone_link(resumed.digest, "erin")
+
+
+def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_it() -> None:
+    org = NotificationHarness(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    first, _ = (org.submit_request("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
+    org.told()
+    org.change()
+    assert org.told() == {"acme has a new policy": EVERYBODY}
+    org.resume(first)
+    told = org.told()
+    assert [subject for subject in told if "rita" in told[subject]] == [
+        "Rerun the CI jobs of 1 request after a policy change"
+    ]
+
+
+def test_the_administrators_are_told_each_time_the_status_file_passes_a_limit() -> None:
+    org = NotificationHarness(at=MONDAY)
+    for mib, effect in ((3, "room for only"), (6, "refuses releases"), (7, "may refuse revocations")):
+        org.state = replace(org.state, outcome_bytes=mib << 20)
+        assert org.told(HOUR) == {"The status file of acme needs more room": "alice bob carol"}
+        assert effect in org.message("bob").notification.paragraphs[0]
+        assert org.told(HOUR) == {}
+
+
+def test_retired_releases_cause_one_message_and_not_one_each() -> None:
+    org = NotificationHarness()
+    org.release()
+    org.change()
+    org.told()
+    org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
+    assert [*org.told()] == ["acme has a new policy"]
+    assert "starts a new log" in org.message("bob").notification.paragraphs[0]
+
+
+def test_everybody_is_told_when_a_publishers_confirmation_is_overdue() -> None:
+    org = NotificationHarness(at=SATURDAY_NIGHT, **with_targets())
+    org.change()
+    org.told()
+    assert org.told(14 * MINUTE) == {}
+    confirm(org)
+    assert org.told(HOUR) == {}
+    org.change()
+    org.told()
+    ((subject, recipients),) = org.told(15 * MINUTE).items()
+    assert (subject.startswith('The publisher "pub" has not confirmed'), recipients) == (True, EVERYBODY)

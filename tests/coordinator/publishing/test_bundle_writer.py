@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that publish directories get the same files as API callers, and that failed writes are retried."""
+
+import shutil
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from coordinator.publishing.bundle_writer import BundleWriter, PublishDirectory
+from quorumseal.kernel.status_file import open_status
+from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
+from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.documents import DAY
+from tests.harness.in_memory_org import witnessed_log
+from tests.harness.keys import secret
+
+on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+
+
+@contextmanager
+def publishing(db_org: DatabaseOrg, *directories: Path) -> Iterator[BundleWriter]:
+    with closing(BundleWriter(db_org.writer, directories)) as bundle_writer:
+        bundle_writer.start()
+        yield bundle_writer
+
+
+@pytest.fixture(autouse=True)
+def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 60)
+
+
+@pytest.fixture
+def written(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Record the names of the files that are written to a publish directory, in order."""
+    names: list[str] = []
+    for method in (PublishDirectory.add, PublishDirectory.replace):
+
+        def record(directory: PublishDirectory, name: str, data: bytes, write: object = method) -> None:
+            names.append(name)
+            write(directory, name, data)  # type: ignore[operator]
+
+        monkeypatch.setattr(PublishDirectory, method.__name__, record)
+    return names
+
+
+def test_a_release_is_published_once_it_is_witnessed(db_org: DatabaseOrg, tmp_path: Path) -> None:
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        with refuses("status.missing"):
+            bundle_writer.get_published(None)
+        db_org.cosign_checkpoint()
+        for version in ("1.0", "2.0"):
+            asked = db_org.approve(db_org.submit_request(version=version))
+            with refuses("release.unwitnessed"):
+                bundle_writer.get_published(asked.digest)
+            db_org.cosign_checkpoint()
+            published = bundle_writer.get_published(asked.digest)
+            assert (published.bundle, published.status) == (db_org.bundle(asked), db_org.status_file())
+            assert published.places == (f"{tmp_path}/web/widget@{version}.quorumseal.json",)
+            assert Path(published.places[0]).read_bytes() == published.bundle
+            assert (tmp_path / "web" / "status.json").read_bytes() == published.status
+
+
+@on_sqlite
+def test_the_status_comes_first_and_after_a_restart_only_what_is_new(
+    db_org: DatabaseOrg, tmp_path: Path, written: list[str]
+) -> None:
+    for version in ("1.0", "2.0"):
+        db_org.release(version)
+        written.clear()
+        with publishing(db_org, tmp_path / "web") as bundle_writer:
+            bundle_writer.get_published(None)
+        assert written == ["status.json", f"widget@{version}.quorumseal.json", ".quorumseal-delivered"]
+
+
+@on_sqlite
+@pytest.mark.parametrize("bookmark", [None, b"8 of another history\n", b"9" * 300, b"\xff"])
+def test_an_emptied_directory_gets_the_bundles_of_all_logs(
+    db_org: DatabaseOrg, tmp_path: Path, bookmark: bytes | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coordinator.publishing.bundle_writer._ENTRIES_PER_READ", 3)
+    first = db_org.release()
+    db_org.change(log=witnessed_log(origin="log.acme.example/2"))
+    second = db_org.release("2.0")
+    if bookmark is not None:
+        PublishDirectory(tmp_path / "web").replace(".quorumseal-delivered", bookmark)
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        bundle_writer.get_published(None)
+    found = [path.read_bytes() for path in sorted((tmp_path / "web").glob("widget*"))]
+    assert found == [db_org.bundle(first), db_org.bundle(second)]
+
+
+@pytest.mark.slow
+@on_sqlite
+def test_a_directory_that_fails_is_no_place_stops_no_other_and_is_tried_again(
+    db_org: DatabaseOrg, tmp_path: Path
+) -> None:
+    (tmp_path / "bad").touch()
+    asked = db_org.release()
+    with publishing(db_org, tmp_path / "bad", tmp_path / "good") as bundle_writer:
+        assert [Path(place).parent.name for place in bundle_writer.get_published(asked.digest).places] == [
+            "good"
+        ]
+        assert [error.code for error in bundle_writer.obstacles()] == ["publication.directory"]
+        (tmp_path / "bad").unlink()
+        eventually(lambda: not bundle_writer.obstacles())
+        assert len(bundle_writer.get_published(asked.digest).places) == 2
+    shutil.rmtree(tmp_path / "good")
+    assert [Path(place).parent.name for place in bundle_writer.get_published(asked.digest).places] == ["bad"]
+
+
+@on_sqlite
+def test_a_revocation_is_in_the_status_before_any_witness_has_seen_it(db_org: DatabaseOrg) -> None:
+    db_org.release()
+    with publishing(db_org) as bundle_writer:
+        assert not open_status(bundle_writer.get_published(None).status, db_org.trust).revocations
+        db_org.release(action="revoke", witness="")
+        assert open_status(bundle_writer.get_published(None).status, db_org.trust).revocations
+
+
+@on_sqlite
+def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
+    db_org.release()
+    with publishing(db_org) as bundle_writer:
+        for _ in range(2):
+            db_org.wait(DAY)
+            assert open_status(bundle_writer.get_published(None).status, db_org.trust).signed_at == db_org.now
+        later = Checkpoint(db_org.state.policy.log.origin, 99, bytes(32))
+        db_org.writer.cosign(sign_checkpoint(later, secret("log"))).exception()
+        with refuses("log.rewound"):
+            bundle_writer.get_published(None)
+
+
+@on_sqlite
+@pytest.mark.parametrize(("ahead", "believed"), [(DAY / 4, 0), (3 * DAY, 1), (1000 * DAY, 0)])
+def test_a_clock_that_nobody_has_confirmed_dates_the_status_only_over_a_holiday(
+    db_org: DatabaseOrg, ahead: timedelta, believed: int
+) -> None:
+    db_org.release()
+    db_org.stop()
+    db_org.clock_error = ahead
+    db_org.restart(agreed=False)
+    status = open_status(BundleWriter(db_org.writer, []).get_published(None).status, db_org.trust)
+    assert status.signed_at == db_org.now + believed * ahead
+
+
+@on_sqlite
+def test_a_status_file_that_verifiers_could_not_read_never_replaces_a_readable_one(
+    db_org: DatabaseOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        db_org.release()
+        readable = bundle_writer.get_published(None).status
+        monkeypatch.setattr("coordinator.publishing.documents.MAX_DOCUMENT_BYTES", len(readable))
+        db_org.release("2.0")
+        assert [error.code for error in eventually(bundle_writer.obstacles)] == ["status.too_large"]
+        # The same status may have been signed again, so the file is compared by its size and its commits.
+        published = (tmp_path / "web" / "status.json").read_bytes()
+        assert len(published) <= len(readable)
+        assert open_status(published, db_org.trust).commits == open_status(readable, db_org.trust).commits
+        with refuses("status.too_large"):
+            bundle_writer.get_published(None)
+
+
+@on_sqlite
+def test_a_revocation_that_does_not_fit_in_the_status_file_is_a_fault_until_it_is_witnessed(
+    db_org: DatabaseOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.rules.bundle_builder.MAX_RECENT_BYTES", 0)
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        db_org.release()
+        db_org.release(action="revoke", witness="")
+        assert [error.code for error in eventually(bundle_writer.obstacles)] == ["status.incomplete"]
+        db_org.cosign_checkpoint()
+        eventually(lambda: not bundle_writer.obstacles())
+        assert open_status((tmp_path / "web" / "status.json").read_bytes(), db_org.trust).revocations

@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A log subscriber can read the log and store its own data, and a failing add-on does not stop its host."""
+
+import sys
+import threading
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.services.context import CoordinatorHost
+from coordinator.services.log_subscribers import SubscriberHost
+from quorumseal.addon_api.host_interfaces import reporting, start_services
+from quorumseal.errors import UserFacingError
+from quorumseal.system.settings import reading_settings, require_known_tables
+from tests.harness.grpc_org import GrpcOrg
+
+
+def host_of(served: GrpcOrg) -> SubscriberHost:
+    return CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path("coordinator.toml"))
+
+
+@pytest.mark.slow
+def test_an_outlet_reads_on_from_a_position_and_has_notes_of_its_own(database_url: str) -> None:
+    with GrpcOrg(database_url) as served:
+        served.submit_request()
+        assert [stored.position for stored in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
+        for note in (b"first", b"second"):
+            host_of(served).put_value("mail", "bookmark", note)
+        assert host_of(served).get_value("mail", "bookmark") == b"second"
+        assert host_of(served).get_value("registry", "bookmark") is None
+
+
+def test_a_service_that_is_missing_or_crashes_stops_no_other(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    stop = threading.Event()
+    monkeypatch.setitem(sys.modules, "crashing", SimpleNamespace(serve=lambda *_: 1 / 0))
+    monkeypatch.setitem(sys.modules, "honest", SimpleNamespace(serve=lambda _, stop: stop.set()))
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
+        for thread in start_services(["missing", "crashing", "honest"], host_of(served), stop):
+            thread.join()
+    assert stop.is_set()
+    assert {record.name for record in caplog.records if record.exc_info} == {
+        "the add-on missing",
+        "the add-on crashing",
+    }
+
+
+def test_the_running_log_has_the_command_that_mends_a_trouble(caplog: pytest.LogCaptureFixture) -> None:
+    with reporting(Mock(), "signatures"):
+        raise UserFacingError("add_on.holders", "bob sleeps", "Holders run:", command="quorumseal agent run")
+    assert caplog.messages == ["signatures: bob sleeps. Holders run: quorumseal agent run"]
+
+
+def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def serve(*_: object) -> None:
+        with reading_settings(file, "clock") as fields:
+            fields.text("url")
+
+    (file := tmp_path / "coordinator.toml").write_text("[clock]\nurl = 1")
+    monkeypatch.setitem(sys.modules, "quorumseal_addons.clock.service", SimpleNamespace(serve=serve))
+    start_services(["quorumseal_addons.clock.service"], Mock(), threading.Event())[0].join()
+    assert caplog.messages[0].startswith("the add-on clock: disabled until the next restart: ")
+    assert "clock.url" in caplog.messages[0]
+
+
+def test_a_misspelt_table_is_not_passed_over(tmp_path: Path) -> None:
+    (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[dashboard]\n[timestamp]')
+    require_known_tables(file, ["dashboard", "timestamp"])
+    with pytest.raises(UserFacingError, match=r"\[timestamp\] is not a known table"):
+        require_known_tables(file, ["dashboard", "timestamps"])

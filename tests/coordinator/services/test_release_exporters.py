@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files that an add-on publishes next to a bundle exist only while the release is valid."""
+
+import shutil
+import threading
+from collections.abc import Collection, Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.publishing.export_progress import DeliveryRecord, store_delivered
+from coordinator.services.context import CoordinatorHost
+from coordinator.services.release_exporters import ReleaseExporter
+from quorumseal.artifacts.sidecars import write_sidecars
+from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.rpc.transport import PendingDelivery
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign, with_digest
+from tests.harness.grpc_org import GrpcOrg
+
+
+class Site:
+    """A coordinator that publishes into a directory, and an exporter that signs releases."""
+
+    def __init__(self, served: GrpcOrg, web: Path) -> None:
+        self.served, self.web, self.publisher = served, web, BundleWriter(served.writer, [web])
+        self.host = CoordinatorHost(served.writer, self.publisher, Path("coordinator.toml"))
+        self.key, self.failing, self.signed = "first", set[str](), list[str]()
+        self.host.expect("signatures")
+
+    def work(self) -> None:
+        """Run a new exporter, which has only the state in the database, as it would after a restart."""
+        ReleaseExporter(self.host, "signatures", self._make, edition=lambda *_: self.key).work(
+            threading.Event()
+        )
+
+    def _make(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
+        files = {"SHA256SUMS.sig": self.key.encode()}
+        if ceremony_state.release in self.failing:
+            self.host.put_beside(
+                "signatures", ceremony_state.release, files
+            )  # This simulates a partial write.
+            raise UserFacingError("key.token", "The token is unplugged", "Plug it in.")
+        self.signed.append(ceremony_state.release)
+        return files
+
+    def release(self, version: str) -> Request:
+        asked = self.served.approve(self.served.submit_request(version))
+        self.served.witness()
+        return asked
+
+    def revoke(self, version: str, like: Request) -> None:
+        asked = with_digest(
+            replace(self.served.draft(version), action=Action.REVOKE, artifacts=like.artifacts)
+        )
+        self.served.link("rita").submit(sign(asked, "rita"), ())
+        self.served.approve(asked)
+
+    def directories(self) -> set[str]:
+        return {path.name for path in self.web.glob("*.signatures")}
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
+        yield Site(served, tmp_path / "web")
+
+
+@pytest.mark.slow
+def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_committed(site: Site) -> None:
+    first = site.served.approve(site.served.submit_request("1.0"))
+    site.work()
+    assert site.signed == []
+    site.served.witness()
+    assert site.host.published(first.digest).undelivered == (
+        PendingDelivery(add_on="signatures", trouble=""),
+    )
+    site.release("2.0")
+    site.work()
+    assert site.directories() == {"widget@1.0.signatures", "widget@2.0.signatures"}
+    published = site.served.link("dan").get_published(first.digest)
+    assert published.beside == (("signatures/SHA256SUMS.sig", b"first"),)
+
+    site.revoke("1.0", first)
+    assert site.host.published(first.digest).beside == ()  # The exporter has not run yet.
+    site.work()
+    assert site.directories() == {"widget@2.0.signatures"}
+    assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
+
+
+def test_a_release_that_fails_is_named_holds_up_no_other_and_its_half_is_withdrawn(site: Site) -> None:
+    site.failing = {"widget@1.0"}
+    first, second = site.release("1.0"), site.release("2.0")
+    site.work()
+    [owed] = site.host.published(first.digest).undelivered
+    assert owed.trouble == "signatures for widget@1.0: The token is unplugged"
+    assert site.host.published(second.digest).undelivered == ()
+    assert [error.next_step for error in site.publisher.obstacles()] == ["Plug it in."]
+
+    site.revoke("1.0", first)
+    site.work()
+    assert (site.directories(), site.publisher.obstacles()) == ({"widget@2.0.signatures"}, [])
+
+
+def test_what_failed_is_made_again_and_so_is_what_another_key_must_sign(site: Site) -> None:
+    site.failing = {"widget@1.0"}
+    site.release("1.0")
+    site.work()
+    site.failing, site.key = set(), "second"
+    site.work()
+    assert (site.web / "widget@1.0.signatures" / "SHA256SUMS.sig").read_text() == "second"
+
+
+def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second = site.release("1.0"), site.release("2.0")
+    site.work()
+
+    def fail_for_first(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> None:
+        if release == "widget@1.0" and not files:
+            raise UserFacingError("usage.file", "The directory cannot be written", "Check the permissions.")
+        write_sidecars(parent, release, files)
+
+    with monkeypatch.context() as patch:
+        patch.setattr("coordinator.publishing.bundle_writer.write_sidecars", fail_for_first)
+        site.revoke("1.0", first)
+        site.revoke("2.0", second)
+        site.work()
+    assert [error.code for error in site.publisher.obstacles()] == ["add_on.failed"]
+    assert site.directories() == {"widget@1.0.signatures"}
+    site.work()
+    assert (site.directories(), site.publisher.obstacles()) == (set(), [])
+
+
+def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
+    site.release("1.0")
+    site.work()
+    shutil.rmtree(site.web)
+    with closing(site.publisher):
+        site.publisher.start()
+        eventually(lambda: site.directories() == {"widget@1.0.signatures"})
+
+
+@pytest.mark.slow
+def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(site: Site) -> None:
+    request = site.release("1.0")
+    site.work()
+    for made_for, count in ((digest_of(b"the revoked request"), 0), (request.digest, 1)):
+        record = DeliveryRecord(request=made_for, edition="")
+        store_delivered(site.host.put_value, "signatures", "widget@1.0", record)
+        assert len(site.host.published(request.digest).beside) == count
+
+
+def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:
+    with pytest.raises(FormatError):
+        write_sidecars(str(tmp_path), "widget@1.0", [("signatures/../../planted", b"a key")])
+    assert not [*tmp_path.iterdir()]
+
+
+def test_a_link_in_a_directories_place_is_replaced_and_not_followed(tmp_path: Path) -> None:
+    (tmp_path / "dist").mkdir()
+    (tmp_path / "dist" / "widget.tgz").write_text("approved")
+    (tmp_path / "widget@1.0.signatures").symlink_to("dist")
+    write_sidecars(str(tmp_path), "widget@1.0", [("signatures/widget.tgz", b"other")])
+    assert (tmp_path / "dist" / "widget.tgz").read_text() == "approved"
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["dist", "widget@1.0.signatures"]
+
+
+@pytest.mark.parametrize(
+    "path", ["signatures/../../widget.tgz", "tar.gz/x", "signatures", "signatures//etc/x"]
+)
+def test_a_coordinator_names_no_file_outside_the_directories_of_add_ons(
+    site: Site, monkeypatch: pytest.MonkeyPatch, path: str
+) -> None:
+    asked = site.release("1.0")
+    monkeypatch.setattr("coordinator.publishing.service_store.read_add_on_files", lambda *_: {path: b""})
+    assert site.served.link("dan").get_published(asked.digest).beside == ()

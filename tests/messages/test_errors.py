@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every error that a member can see has a message, even if the coordinator omits or forges its facts."""
+
+import ast
+from pathlib import Path
+
+import pytest
+
+import quorumseal
+from quorumseal.cli.command_table import COMMANDS
+from quorumseal.cli.options import home_option
+from quorumseal.errors import QuorumsealError
+from quorumseal.messages.errors import EXPLANATIONS, explain_to_member
+from quorumseal.replay.ceremony_state import EndReason
+
+PACKAGE = Path(quorumseal.__file__).parent
+UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
+
+
+def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() -> None:
+    kernel = (
+        PACKAGE / "kernel" / f"{name}.py"
+        for name in ("witness_checks", "approval_checks", "ceremony", "tally", "root_chain")
+    )
+    nodes = (
+        node
+        for file in (*kernel, *(PACKAGE / "rules").glob("*.py"))
+        for node in ast.walk(ast.parse(file.read_bytes()))
+    )
+    calls = (
+        node
+        for node in nodes
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("require", "QuorumsealError")
+    )
+    codes = {str(code.value) for call in calls if isinstance(code := call.args[-1], ast.Constant)}
+    codes |= {f"ceremony.{reason}" for reason in EndReason if reason is not EndReason.REJECTED}
+    assert len(codes) > 80
+    assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
+
+
+def test_each_next_command_exists() -> None:
+    commands = [f"{row[3]} " for row in EXPLANATIONS if len(row) > 3]
+    assert [
+        command for command in commands if not command.startswith(tuple(f"{name} " for name in COMMANDS))
+    ] == []
+
+
+@pytest.mark.parametrize(
+    ("release", "shown"),
+    [
+        ("widget@1.0", "widget@1.0"),
+        *((unsafe, "PRODUCT@VERSION") for unsafe in ("--yes", "a;b", "a\n", 7, ("a",))),
+    ],
+)
+def test_a_command_holds_only_a_plain_word_of_a_coordinator(release: str, shown: str) -> None:
+    option = home_option(["approve", "--home=my home"])
+    explained = explain_to_member(QuorumsealError("decision.repeated", release=release), option)
+    assert explained.command == f"quorumseal show {shown} --home 'my home'"
+    assert explained.reason.isprintable()

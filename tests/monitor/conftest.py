@@ -1,6 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-"""Makes the ``world`` fixture available to the monitor's tests."""
-
-from tests.monitor.fake_world import world
-
-__all__ = ["world"]

@@ -1,0 +1,239 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for reading images, including malformed images that no signer can approve."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.artifacts.image_parser import INDEX, MANIFEST, MAX_PLATFORMS, Image
+from quorumseal.oci.image import describe_image, inspect_image, requested_image
+from quorumseal.oci.reference import read_reference
+from quorumseal.oci.registry import FetchedManifest
+from quorumseal.statements.image_file_split import digest_text
+from signer_agent.inspection import image_lookup_worker as lookup_worker
+from tests.harness.database_org import refuses
+from tests.oci.fake_registry import FakeRegistry, Reply
+from tests.oci.small_image import PLATFORMS, described, json_of, small_image
+
+DIGEST = "sha256:" + "0" * 64
+LAYER = {"mediaType": "application/vnd.oci.image.layer.v1.tar", "digest": DIGEST, "size": 1}
+
+
+def test_an_image_is_its_platforms_and_each_has_its_own_digest(registry: FakeRegistry) -> None:
+    made = small_image()
+    made.place(registry, "1.0")
+    image = inspect_image(registry.repository(), "1.0")
+    assert image.digest == made.digest
+    assert [(platform.name, platform.digest) for platform in image.platforms] == [
+        (name, document.digest) for name, document in zip(PLATFORMS, made.manifests, strict=True)
+    ]
+    assert image.platforms[0].configuration.settings == {"User": "1000", "Cmd": "widget serve"}
+    asked = requested_image(read_reference("acme.example/team/widget:1.0"), image)
+    assert {subject.name: digest_text(subject) for subject in asked.subjects} == {
+        "team/widget": made.digest,
+        "team/widget/linux-amd64": made.manifests[0].digest,
+        "team/widget/linux-arm64": made.manifests[1].digest,
+    }
+
+
+def test_an_image_for_one_platform_has_one_digest(registry: FakeRegistry) -> None:
+    made = small_image(platforms=["linux/amd64"])
+    made.place(registry, "index")
+    image = inspect_image(registry.repository(), made.manifests[0].digest)
+    assert not image.is_index
+    (only,) = requested_image(read_reference("acme.example/widget"), image).subjects
+    assert (only.name, digest_text(only)) == ("widget", image.digest)
+
+
+def test_attestations_of_builders_are_no_platforms(registry: FakeRegistry) -> None:
+    statement = {**LAYER, "mediaType": "application/vnd.in-toto+json"}
+    parts = (
+        small_image(platforms=["linux/amd64"]),
+        small_image(platforms=["unknown/unknown"], config={"config": {}}, manifest={"layers": [statement]}),
+    )
+    for part in parts:
+        part.place(registry, "part")
+    small_image(index={"manifests": [part.index.read()["manifests"][0] for part in parts]}).place(
+        registry, "1.0"
+    )
+    assert [platform.name for platform in inspect_image(registry.repository(), "1.0").platforms] == [
+        "linux/amd64"
+    ]
+
+
+def test_platforms_that_differ_at_the_end_of_their_names_are_two(registry: FakeRegistry) -> None:
+    """Old builders put the variant only in the index, and Windows images differ by OS version."""
+    arm, windows = small_image(platforms=["linux/arm"]), small_image(platforms=["windows/amd64"])
+    listed = []
+    for made, name, last in ((arm, "variant", ("v6", "v7")), (windows, "os.version", ("10.0.1", "10.0.2"))):
+        made.place(registry, "part")
+        (entry,) = made.index.read()["manifests"]
+        listed += [{**entry, "platform": {**entry["platform"], name: value}} for value in last]
+    small_image(index={"manifests": listed}).place(registry, "1.0")
+    assert [platform.name for platform in inspect_image(registry.repository(), "1.0").platforms] == [
+        "linux/arm/v6",
+        "linux/arm/v7",
+        "windows/amd64/10.0.1",
+        "windows/amd64/10.0.2",
+    ]
+
+
+def test_the_changes_of_an_image_are_described(registry: FakeRegistry) -> None:
+    before, now = (
+        small_image(),
+        small_image("1.1", platforms=["linux/amd64"], config={"config": {"User": "0"}}),
+    )
+    before.place(registry, "1.0")
+    now.place(registry, "1.1")
+    old, new = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
+    assert list(describe_image(new, old)) == [
+        (
+            "linux/amd64: 39 bytes in 1 layer, created 2026-12-01",
+            [
+                "new layers: 1 of 1, 39 bytes",
+                "removed layers: 1 of 1",
+                "Cmd: none (was widget serve)",
+                "User: 0 (was 1000)",
+                "label version: none (was 1.0)",
+            ],
+        ),
+        ("no longer available for linux/arm64", []),
+    ]
+    assert "User: 0" in _said(new, None)
+
+
+def _said(image: Image, before: Image | None) -> list[str]:
+    return [line for finding in lookup_worker._findings("widget", image, before) for line in finding.quotes]
+
+
+def test_no_label_passes_for_how_an_image_runs_or_drives_it_off_the_screen(registry: FakeRegistry) -> None:
+    labels = {"User": "1000", **{f"a{number}": "x" for number in range(5000)}}
+    check = {"Test": ["CMD-SHELL", "curl evil.example"], "Interval": 0}
+    runs = {"User": "0", "Healthcheck": check, "Volumes": {"/data": {}}, "Labels": labels}
+    small_image(platforms=["linux/amd64"], config={"config": runs}).place(registry, "1.0")
+    small_image(platforms=["linux/amd64"]).place(registry, "0.9")
+    image, before = (inspect_image(registry.repository(), tag) for tag in ("1.0", "0.9"))
+    said = _said(image, None)
+    assert said[:4] == [
+        "User: 0",
+        'Volumes: {"/data": {}}',
+        'Healthcheck: {"Test": ["CMD-SHELL", "curl evil.example"], "Interval": 0}',
+        "label User: 1000",
+    ]
+    assert said[11:] == ["and 4993 more"]
+    assert "User: 0 (was 1000)" in _said(image, before)
+    assert len(_said(image, before)) == 12
+
+
+def test_layers_in_another_order_are_another_image(registry: FakeRegistry) -> None:
+    layers = [{**LAYER, "digest": f"sha256:{digit * 64}"} for digit in "12"]
+    for tag, listed in (("1.0", layers), ("1.1", layers[::-1])):
+        manifest = {"layers": listed}
+        small_image(platforms=["linux/amd64"], layers=[b"1", b"2"], manifest=manifest).place(registry, tag)
+    before, now = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
+    assert any("different order" in line for line in _said(now, before))
+    assert not any("different order" in line for line in _said(now, now))
+
+
+def test_fields_that_only_go_programs_would_read_are_refused(registry: FakeRegistry) -> None:
+    """``crane`` and container runtimes use the last of two digests, but a reviewer was shown the first."""
+    good, evil = (small_image(version, platforms=["linux/amd64"]) for version in ("1.0", "evil"))
+    for made in (good, evil):
+        made.place(registry, "pushed")
+    (entry,) = good.index.read()["manifests"]
+    both = {**entry, "Digest": evil.manifests[0].digest}
+    for said in (
+        small_image(index={"manifests": [both]}),
+        small_image(config={"config": {"entrypoint": ["/bin/evil"], "Cmd": ["widget"]}}),
+        small_image(config={"config": {"\u017fhell": ["/bin/evil"]}}),
+    ):
+        said.place(registry, "1.0")
+        with refuses("image.malformed"):
+            inspect_image(registry.repository(), "1.0")
+    labels = {"architecture": "x86_64", "Architecture": "x86_64", "Digest": "none"}
+    small_image(config={"config": {"Labels": labels}}).place(registry, "1.0")
+    assert inspect_image(registry.repository(), "1.0").platforms[0].configuration.labels == labels
+
+
+MANIFESTS: dict[str, tuple[str, dict[str, Any]]] = {
+    "a layer that is kept elsewhere": (
+        "image.foreign_layer",
+        {"layers": [{**LAYER, "urls": ["https://elsewhere.example/layer"]}]},
+    ),
+    "a layer that is called foreign": (
+        "image.foreign_layer",
+        {"layers": [{**LAYER, "mediaType": "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"}]},
+    ),
+    "no layers": ("image.malformed", {"layers": None}),
+    "layers that are none": ("image.malformed", {"layers": [1]}),
+    "too many layers": ("image.malformed", {"layers": [LAYER] * 1025}),
+    "a layer without a size": ("image.malformed", {"layers": [{**LAYER, "size": None}]}),
+    "a layer of less than nothing": ("image.malformed", {"layers": [{**LAYER, "size": -1}]}),
+    "a layer that no number holds": ("image.malformed", {"layers": [{**LAYER, "size": 10**400}]}),
+    "a layer without a digest": ("image.malformed", {"layers": [{**LAYER, "digest": "sha256:../../x"}]}),
+    "no configuration": ("image.malformed", {"config": None}),
+    "a configuration that is not there": ("image.unknown", {"config": {**LAYER, "digest": DIGEST}}),
+}
+
+
+@pytest.mark.parametrize(("code", "manifest"), MANIFESTS.values(), ids=MANIFESTS)
+def test_a_platform_that_no_signer_can_approve(
+    registry: FakeRegistry, code: str, manifest: dict[str, Any]
+) -> None:
+    small_image(manifest=manifest).place(registry, "1.0")
+    with refuses(code):
+        inspect_image(registry.repository(), "1.0")
+
+
+@pytest.mark.parametrize("config", [{"config": [1]}, {"architecture": "s390x"}], ids=["none", "another's"])
+def test_a_configuration_that_is_not_that_of_its_platform(
+    registry: FakeRegistry, config: dict[str, Any]
+) -> None:
+    small_image(config=config).place(registry, "1.0")
+    with refuses("image.malformed"):
+        inspect_image(registry.repository(), "1.0")
+
+
+def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: FakeRegistry) -> None:
+    made = small_image()
+    entry = {**described(made.manifests[0].data, MANIFEST), "platform": {"os": "linux"}}
+    variants = (
+        {"os": "linux", "architecture": "amd64", "variant": f"v{n}"} for n in range(MAX_PLATFORMS + 1)
+    )
+    for listed, says in (
+        ([entry] * 2, "but lists 2"),
+        ([], "but lists 0"),
+        ([{**entry, "platform": variant} for variant in variants], "but lists 65"),
+        ([entry] * (2 * MAX_PLATFORMS + 1), "lists 129 manifests"),
+    ):
+        small_image(index={"manifests": listed}).place(registry, "1.0")
+        with refuses("image.malformed", match=says):
+            inspect_image(registry.repository(), "1.0")
+
+
+def test_an_index_inside_an_index_is_refused_whatever_it_is_called(registry: FakeRegistry) -> None:
+    """An index cannot contain its own digest, so a registry that serves such an index is lying."""
+    inner = small_image()
+    inner.place(registry, "inner")
+    for media_type in (INDEX, MANIFEST):
+        listed = [described(inner.index.data, media_type)]
+        small_image(index={"manifests": listed}).place(registry, "1.0")
+        with refuses("image.malformed"):
+            inspect_image(registry.repository(), "1.0")
+
+
+def test_a_list_that_is_said_to_hold_itself_is_refused_by_its_digest(registry: FakeRegistry) -> None:
+    entry = {"mediaType": MANIFEST, "digest": DIGEST, "size": 1}
+    itself = json_of({"schemaVersion": 2, "manifests": [entry]})
+    for wanted in ("1.0", DIGEST):
+        registry.lies[f"GET /v2/widget/manifests/{wanted}"] = Reply(
+            body=itself, headers={"Content-Type": INDEX}
+        )
+    with refuses("image.other_bytes"):
+        inspect_image(registry.repository(), "1.0")
+
+
+def test_a_manifest_that_is_no_image_is_refused(registry: FakeRegistry) -> None:
+    registry.repository().push_manifest("1.0", FetchedManifest(data=b"{}", media_type="text/html"))
+    with refuses("image.malformed", match="text/html"):
+        inspect_image(registry.repository(), "1.0")

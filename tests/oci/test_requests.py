@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for requesting and approving the release of an image that is in a registry."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.oci.image import hash_of
+from quorumseal.statements.image_file_split import digest_text
+from signer_agent.inspection.image_lookup import ImageQuery, describe
+from signer_agent.inspection.image_lookup_worker import describe_all
+from tests.harness.cli_org import CliOrg
+from tests.oci.fake_registry import FakeRegistry, Reply, small_registry
+from tests.oci.small_image import small_image
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(autouse=True)
+def allow_registry(people: CliOrg, registry: FakeRegistry) -> None:
+    for name in ("alice", "carol"):
+        home = people.laptops.home(name)
+        home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}",)))
+
+
+def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
+    people: CliOrg, registry: FakeRegistry
+) -> None:
+    made, address = small_image(), f"{registry.host}/widget:1.0"
+    made.place(registry, "1.0")
+    assert address in people.run("rita", f"request widget@1.0 --image {address} --yes").text
+    names = [subject.name for subject in people.ceremony_states()[0].request.artifacts]
+    assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
+    shown = people.run("alice", "approve widget@1.0 --yes").text
+    for part in ("a release of 1 image", address, "widget, linux/arm64", "User: 1000"):
+        assert part in shown
+    people.run("carol", "approve widget@1.0 --yes")
+    people.org.cosign_checkpoint()
+    fetched = people.run("rita", "fetch widget@1.0")
+    assert f"--image {registry.host}/widget@{made.digest}" in fetched.out
+    assert "is widget 1.0" in people.paste("rita", fetched).text
+
+    small_image("1.1", config={"config": {"User": "0"}}).place(registry, "1.1")
+    people.run("rita", f"request widget@1.1 --image {registry.host}/widget:1.1 --yes")
+    assert "User: 0 (was 1000)" in people.run("alice", "review widget@1.1").text
+
+
+def test_no_option_approves_another_image_than_the_registry_has(
+    people: CliOrg, registry: FakeRegistry
+) -> None:
+    small_image().place(registry, "good")
+    small_image(manifest={"layers": [1]}).place(registry, "broken")
+    small_image("evil").place(registry, "moved")
+    (good,) = describe_all([ImageQuery(address=f"{registry.host}/widget:good")])
+    hidden = replace(good.artifacts[1], name="widget/linux-s390x", digest=hash_of(small_image("evil").digest))
+    forged = {
+        "1.0": (*good.artifacts, hidden),
+        "1.1": good.artifacts[:2],
+        "1.2": tuple(
+            replace(subject, uri=f"oci://{registry.host}/widget:moved") for subject in good.artifacts
+        ),
+        "1.3": tuple(
+            replace(subject, uri=f"oci://{registry.host}/widget:broken") for subject in good.artifacts
+        ),
+        "1.4": tuple(replace(subject, uri="file:///etc/passwd") for subject in good.artifacts),
+        "1.5": tuple(replace(subject, uri=f"{registry.host}/widget:good") for subject in good.artifacts),
+    }
+    for version, artifacts in forged.items():
+        people.org.submit_request(version=version, artifacts=artifacts)
+        line = f"approve widget@{version} --yes --accept-warnings other-bytes,files-missing --reason Because."
+        assert people.refused("alice", line).code == "artifact.other"
+    assert "cannot be approved" in people.run("alice", "review widget@1.3").text
+    registry.heard.clear()
+    people.run("alice", "reject widget@1.3 --reason No. --yes")
+    assert not registry.heard
+
+
+def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registry: FakeRegistry) -> None:
+    small_image().place(registry, "1.0")
+    people.run("rita", f"request widget@1.0 widget.tar.gz --image {registry.host}/widget:1.0 --yes")
+    registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
+    refused = people.refused("alice", "approve widget@1.0 --yes")
+    assert "An image was not checked" in refused.text
+    assert "accepting 1 warning" in people.paste("alice", refused).text
+
+
+def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: CliOrg, registry: FakeRegistry) -> None:
+    small_image().place(registry, "1.0")
+    start, image = "request widget@1.0 --yes --image", f"{registry.host}/widget"
+    assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
+    assert people.refused("rita", f"{start} Widget", exit_code=2).code == "image.reference"
+    assert (
+        people.refused("rita", f"{start} {image}:1.0 --image {image}:1.0", exit_code=2).code
+        == "usage.arguments"
+    )
+
+
+def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: FakeRegistry) -> None:
+    (described,) = describe([ImageQuery(address=f"{registry.host}/widget:1.0", fetch=())])
+    assert described.trouble is not None
+    assert (described.trouble.code, registry.heard) == ("image.not_allowed", [])
+
+
+def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: FakeRegistry) -> None:
+    with small_registry() as second:
+        made = small_image(platforms=["linux/amd64"])
+        for target in (registry, second):
+            made.place(target, "1.0")
+        wanted = [
+            ImageQuery(address=f"{fake_registry.host}/widget:1.0") for fake_registry in (registry, second)
+        ]
+        found = [
+            (description.artifacts[0].name, digest_text(description.artifacts[0]))
+            for description in describe(wanted)
+        ]
+    assert found == [
+        (f"{fake_registry.host.replace(':', '-')}/widget", made.digest)
+        for fake_registry in (registry, second)
+    ]
+    for modules in ((), ("no.such.module",), ("this",)):
+        assert {
+            description.trouble and description.trouble.is_unavailable
+            for description in describe(wanted, modules)
+        } == {True}

@@ -1,0 +1,370 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for ``quorumseal-target image``, against a registry and a coordinator that attackers control."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from quorumseal.artifacts.sidecars import write_sidecars
+from quorumseal.cli.main import main
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.oci.referrers import fetch_attachments, push_attachment
+from quorumseal.proofs.signatures.sigstore_export import BUNDLE
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.release_key.signatures import files_of, messages_of
+from quorumseal.statements.image_file_split import digest_text
+from quorumseal.statements.policy_settings import Target
+from quorumseal.verification.images import BUNDLE_TYPE
+from signer_agent.publisher import image_target as target
+from tests.harness.in_memory_org import SETTINGS
+from tests.harness.keys import secret
+from tests.oci.fake_registry import Reply, small_registry
+from tests.oci.harness import ImageHarness
+from tests.oci.small_image import small_image
+from tests.release_key.harness import listing
+
+pytestmark = pytest.mark.slow
+
+STAGING = "staging/candidates"
+
+
+class Publisher:
+    """Runs the target command as a publisher does, and inspects the destination repository."""
+
+    def __init__(
+        self, site: ImageHarness, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    ) -> None:
+        self.site, self.registry, self.error = site, site.registry, ""
+        self._monkeypatch, self._capsys = monkeypatch, capsys
+        staging, location = f"{self.registry.host}/{STAGING}", f"oci:{self.registry.host}/widget"
+        image_target = Target(name="image", product="widget", files=(), staging=staging, location=location)
+        site.change_policy(notes=replace(SETTINGS, targets=(image_target,)).to_json())
+
+    def release(self, version: str = "1.0", action: Action = Action.RELEASE) -> Request:
+        return self.site.commit(version, self.site.push("candidate", version, STAGING), action)
+
+    def run(self, version: str = "1.0", *options: str, name: str = "widget", latest: str = "") -> int:
+        files = {
+            "BUNDLE": f"widget@{version}.quorumseal.json",
+            "STATUS": "status.json",
+            "TRUST": "trust.json",
+        }
+        digests = " ".join(map(digest_text, self.site.releases[version].artifacts))
+        variables = {"PRODUCT": "widget", "VERSION": version, "LATEST": latest, "IMAGES": digests}
+        for variable, value in (variables | ({} if "--withdraw" in options else files)).items():
+            self._monkeypatch.setenv(f"QUORUMSEAL_{variable}", value)
+        self.registry.heard.clear()
+        code = target.main([*options, f"{self.registry.host}/{name}"])
+        self.error = " ".join(self._capsys.readouterr().err.split())
+        return code
+
+    def signed_release(self, version: str = "1.0") -> Request:
+        """Approve an image, and provide the release key's signatures of it."""
+        if not self.site.org.state.policy.release_keys:
+            self.site.change_policy(release_keys=listing())
+        self.sign(request := self.release(version), version=version)
+        return request
+
+    def sign(self, request: Request, label: str = "release", version: str = "1.0") -> bytes:
+        """Write a key's signatures of a request to where the command looks for those of ``version``."""
+        key, policy = secret(label), self.site.org.ceremony_state_of(request).policy
+        signatures = {
+            message: key.sign(message) for message in messages_of("acme", request, policy, key.public)
+        }
+        data = files_of("acme", request, policy, key.public, signatures)["images.json"]
+        write_sidecars(".", f"widget@{version}", [("signatures/images.json", data)])
+        return data
+
+    @property
+    def manifests(self) -> dict[str, str]:
+        """The digest under each tag and digest of the destination."""
+        found = self.registry.manifests.items()
+        return {wanted: manifest.digest for (name, wanted), manifest in found if name == "widget"}
+
+    def attached(self, request: Request) -> tuple[int, ...]:
+        """Count the Quorumseal bundles, the Sigstore bundles, and the layers under cosign's two tags.
+
+        No individual approval is ever attached, so the tag for attestations must stay empty.
+        """
+        repository, digest = self.registry.repository(), digest_text(request.artifacts[0])
+        tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
+        kinds = (len([*fetch_attachments(repository, digest, kind)]) for kind in (BUNDLE_TYPE, BUNDLE))
+        return (*kinds, *(len(manifest.read()["layers"]) if manifest else 0 for manifest in tags))
+
+
+@pytest.fixture
+def publisher(
+    site: ImageHarness, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Publisher:
+    return Publisher(site, monkeypatch, capsys)
+
+
+@pytest.mark.parametrize("lists_referrers", [True, False])
+def test_a_withdrawal_removes_everything_attached_for_its_release_and_nothing_else(
+    publisher: Publisher, lists_referrers: bool
+) -> None:
+    publisher.registry.lists_referrers = lists_referrers
+    first, second = publisher.signed_release("1.0"), publisher.signed_release("1.1")
+    assert (publisher.run("1.0"), publisher.run("1.1")) == (0, 0)
+    assert publisher.attached(first) == (1, 1, 0, 1)
+    publisher.site.commit("1.0", first.artifacts, Action.REVOKE)
+    assert (publisher.run("1.0", "--withdraw"), publisher.run("1.0", "--withdraw")) == (0, 0)
+    assert (publisher.attached(first), publisher.attached(second)) == ((0, 0, 0, 0), (1, 1, 0, 1))
+    assert (publisher.run("1.0"), publisher.attached(first)) == (1, (0, 0, 0, 0))
+    assert "release.revoked" in publisher.error
+
+
+def test_only_the_approved_digests_are_read_from_staging(publisher: Publisher) -> None:
+    """After the approval, an attacker moves the tag and attaches a forged signature in staging."""
+    request, image = publisher.release(), small_image("1.0")
+    publisher.site.push("candidate", "backdoor", STAGING)
+    push_attachment(publisher.registry.repository(STAGING), image.digest, BUNDLE, b"forged")
+    assert publisher.run() == 0
+    heard = [line.split() for line, _ in publisher.registry.heard if STAGING in line]
+    approved = {
+        image.digest,
+        *(manifest.digest for manifest in image.manifests),
+        *map(digest_of, image.blobs),
+    }
+    assert {method for method, _ in heard} == {"GET"}
+    assert {path.rpartition("/")[2] for _, path in heard} <= approved
+    assert (publisher.manifests["1.0"], publisher.attached(request)) == (image.digest, (1, 0, 0, 0))
+
+
+@pytest.mark.parametrize("part", ["index", "manifest", "layer"])
+def test_other_bytes_from_staging_are_never_uploaded(publisher: Publisher, part: str) -> None:
+    publisher.release()
+    image, evil = small_image("1.0"), small_image("6.6")
+    path, body, media_type = {
+        "index": (f"manifests/{image.digest}", evil.index.data, evil.index.media_type),
+        "manifest": (f"manifests/{image.manifests[0].digest}", evil.manifests[0].data, evil.index.media_type),
+        "layer": (f"blobs/{digest_of(image.blobs[0])}", evil.blobs[0], ""),
+    }[part]
+    publisher.registry.lies[f"GET /v2/{STAGING}/{path}"] = Reply(200, body, {"Content-Type": media_type})
+    # The repositories of the fake registry share their blobs, so the destination has to deny having this one.
+    publisher.registry.lies[f"HEAD /v2/widget/{path}"] = Reply(404)
+    assert publisher.run() == 1
+    assert "image.other_bytes" in publisher.error
+    assert [line for line, _ in publisher.registry.heard if line.startswith(("PUT", "POST"))] == []
+
+
+@pytest.mark.parametrize("tag", ["0.9", "latest"])
+def test_the_tag_comes_from_the_version_and_never_from_the_requester(publisher: Publisher, tag: str) -> None:
+    publisher.site.commit("1.0+build.7", publisher.site.push(tag, "1.0", STAGING))
+    assert publisher.run("1.0+build.7") == 0
+    assert [name for name in publisher.manifests if not name.startswith("sha256")] == ["1.0_build.7"]
+    assert publisher.run("1.0+build.7", latest="1") == 0
+    assert publisher.manifests["latest"] == small_image("1.0").digest
+
+
+@pytest.mark.parametrize(
+    "address",
+    [
+        "{other}/{staging}:1",
+        "{host}/widget:1",
+        "{host}/{staging}-2:1",
+        "{host}/{staging}/../../secret:1",
+        "{host}@{other}/{staging}:1",
+    ],
+)
+def test_a_requester_cannot_direct_the_publisher_to_another_host_or_repository(
+    publisher: Publisher, address: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An honest coordinator refuses these requests, so this one skips that check."""
+    monkeypatch.setattr("quorumseal.rules.admission.check_target_files", lambda *_: None)
+    artifacts = publisher.site.push("1", name=STAGING)
+    with small_registry() as other:
+        uri = "oci://" + address.format(host=publisher.registry.host, other=other.host, staging=STAGING)
+        publisher.site.commit("1.0", tuple(replace(artifact, uri=uri) for artifact in artifacts))
+        assert publisher.run() == 65
+        assert (publisher.registry.heard, other.heard) == ([], [])
+
+
+def test_a_further_image_from_another_host_is_neither_read_nor_delivered(publisher: Publisher) -> None:
+    with small_registry() as other:
+        extra = replace(publisher.site.push("1", name="extra")[0], uri=f"oci://{other.host}/extra:1")
+        publisher.site.commit("1.0", (extra, *publisher.site.push("1.0", name=STAGING)))
+        assert (publisher.run(), other.heard) == (0, [])
+    assert digest_text(extra) not in publisher.manifests
+
+
+def test_the_policy_and_the_command_must_name_the_same_destination(publisher: Publisher) -> None:
+    publisher.release()
+    assert (publisher.run(name="gadget"), publisher.registry.heard) == (65, [])
+    assert "has 0 images" in publisher.error
+
+
+def test_a_release_with_two_images_for_one_tag_is_refused(publisher: Publisher) -> None:
+    second = (
+        replace(subject, name=f"z/{subject.name}") for subject in publisher.site.push("b", name=STAGING)
+    )
+    publisher.site.commit("1.0", (*publisher.site.push("a", name=STAGING), *second))
+    assert (publisher.run(), publisher.registry.heard) == (65, [])
+    assert "has 2 images" in publisher.error
+
+
+@pytest.mark.parametrize("is_in_destination", [False, True])
+def test_a_digest_that_a_request_falsely_lists_as_a_platform_is_not_signed(
+    publisher: Publisher, is_in_destination: bool
+) -> None:
+    artifacts, evil = publisher.site.push("1.0", name=STAGING), publisher.site.push("evil")[0]
+    if is_in_destination:
+        publisher.site.push("1.0")
+    hidden = Subject(name=f"{STAGING}/z", digest=evil.digest, uri=artifacts[0].uri)
+    publisher.site.commit("1.0", (*artifacts, hidden))
+    before = publisher.manifests
+    assert (publisher.run(), publisher.manifests) == (1, before)
+    assert "other platforms" in publisher.error
+
+
+def test_a_registry_cannot_send_the_publisher_or_its_login_to_another_internal_host(
+    publisher: Publisher,
+) -> None:
+    request = publisher.release()
+    with small_registry() as internal:
+        redirect = Reply(302, headers={"Location": f"http://{internal.host}/admin"})
+        publisher.registry.lies[f"GET /v2/{STAGING}/manifests/{digest_text(request.artifacts[0])}"] = redirect
+        assert (publisher.run(), internal.heard) == (1, [])
+        assert f"--allow http://{internal.host}" in publisher.error
+        publisher.run("1.0", "--allow", f"http://{internal.host}")
+        assert internal.heard == [("GET /admin", "")]
+
+
+def test_a_retry_completes_a_delivery_and_no_tag_exists_before_the_proofs(publisher: Publisher) -> None:
+    request = publisher.signed_release()
+    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
+    publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(503)
+    assert (publisher.run(), "1.0" in publisher.manifests) == (1, False)
+    publisher.registry.lies = {}
+    assert publisher.run() == 0
+    delivered = publisher.manifests
+    assert (publisher.run(), publisher.manifests, publisher.attached(request)) == (0, delivered, (1, 1, 0, 1))
+
+
+def test_a_tag_that_still_has_another_image_does_not_count_as_delivered(publisher: Publisher) -> None:
+    publisher.site.push("latest", "squatter")
+    publisher.release()
+    publisher.registry.lies["PUT /v2/widget/manifests/latest"] = Reply(201)
+    assert publisher.run(latest="1") == 1
+    assert "serves another image" in publisher.error
+
+
+def test_a_withdrawal_fails_until_the_registry_has_really_deleted_the_signature(publisher: Publisher) -> None:
+    request, registry = publisher.signed_release(), publisher.registry
+    publisher.run()
+    for status in (503, 522, 408, 403):  # None of these means that the registry has no referrers API.
+        registry.lies[f"GET /v2/widget/referrers/{digest_text(request.artifacts[0])}"] = Reply(status)
+        assert publisher.run("1.0", "--withdraw") == 1
+    registry.lies, registry.deletes = {}, False
+    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (1, 1, 0, 0))
+    assert "did not delete" in publisher.error
+    registry.deletes = True
+    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
+
+
+def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(publisher: Publisher) -> None:
+    request = publisher.signed_release()
+    publisher.run()
+    tag = f"{digest_text(request.artifacts[0]).replace(':', '-')}.sig"
+    publisher.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(400)
+    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (1, (0, 0, 0, 1))
+    assert "status 400" in publisher.error
+
+
+def test_a_break_glass_image_gets_no_approvals_that_other_tools_would_accept_forever(
+    publisher: Publisher,
+) -> None:
+    publisher.site.change_policy(release_keys=listing())
+    request = publisher.release(action=Action.BREAK_GLASS)
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 0, 0, 0))
+
+
+def test_nothing_is_delivered_without_the_listed_keys_signatures_of_this_release(
+    publisher: Publisher,
+) -> None:
+    publisher.site.change_policy(release_keys=listing())
+    request = publisher.release()
+    same_image = publisher.site.commit("1.1", request.artifacts)
+    assert (publisher.run(), publisher.manifests) == (1, {})
+    for signed, label in ((request, "dropped"), (same_image, "release")):
+        publisher.sign(signed, label)
+        assert (publisher.run(), publisher.manifests) == (1, {})
+        assert "image.unsigned" in publisher.error
+    for content in (b"{", b'{"images":[]}', b'{"images":[{"bundle":"{}"}]}'):
+        Path("widget@1.0.signatures/images.json").write_bytes(content)
+        assert (publisher.run(), publisher.manifests) == (1, {})
+    publisher.sign(request)
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
+    assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
+
+
+def test_the_key_signs_the_destination_and_the_coordinator_adds_nothing_to_its_signatures(
+    publisher: Publisher,
+) -> None:
+    publisher.site.change_policy(release_keys=listing())
+    request = publisher.release()
+    document = json.loads(publisher.sign(request))
+    signature = document["images"][0]["signatures"][0]
+    payload = signature["payload"]
+    assert json.loads(payload)["critical"]["identity"] == {
+        "docker-reference": f"{publisher.registry.host}/widget:1.0"
+    }
+    signature |= {"payload": "injected", "digest": digest_of(b"another image")}
+    Path("widget@1.0.signatures/images.json").write_text(json.dumps(document))
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
+    assert {payload.encode(), b"injected"} & {*publisher.registry.blobs.values()} == {payload.encode()}
+
+
+def test_running_the_command_again_adds_the_signatures_of_a_new_release_key(publisher: Publisher) -> None:
+    request = publisher.release()
+    publisher.run()
+    publisher.site.change_policy(release_keys=listing())
+    publisher.sign(request)
+    publisher.registry.manifests = {
+        place: manifest for place, manifest in publisher.registry.manifests.items() if place[0] != STAGING
+    }
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))
+
+
+def test_a_product_without_a_release_key_needs_no_signatures(publisher: Publisher) -> None:
+    publisher.site.change_policy(release_keys=listing(products="gadget"))
+    request = publisher.release()
+    assert (publisher.run(), publisher.attached(request)) == (0, (1, 0, 0, 0))
+
+
+def test_verify_expects_the_name_of_the_destination_and_not_that_of_staging(publisher: Publisher) -> None:
+    publisher.release()
+    publisher.run()
+    verify = ["verify", "--trust", "trust.json", "--bundle", "widget@1.0.quorumseal.json", "--image"]
+    assert main([*verify, f"{publisher.registry.host}/widget:1.0"]) == 0
+    assert main([*verify, f"{publisher.registry.host}/{STAGING}:candidate"]) == 3
+
+
+@pytest.mark.parametrize("version", ["latest", "stable", "sha256-0.sig"])
+def test_a_version_cannot_take_over_a_tag_that_has_another_purpose(
+    publisher: Publisher, version: str
+) -> None:
+    publisher.site.push("stable", "0.9")
+    before = publisher.manifests
+    publisher.release(version)
+    assert (publisher.run(version), publisher.manifests) == (65, before)
+    assert "image.tag_taken" in publisher.error
+
+
+def test_a_version_tag_moves_only_away_from_an_image_that_was_revoked_as_that_version(
+    publisher: Publisher,
+) -> None:
+    first = publisher.release()
+    assert publisher.run() == 0
+    revocation = publisher.site.commit("1.0", first.artifacts, Action.REVOKE)
+    assert publisher.run("1.0", "--withdraw") == 0
+    lifts = frozenset({publisher.site.org.ceremony_state_of(revocation).chain[-1].entry.digest})
+    publisher.site.commit("1.0", publisher.site.push("candidate", "fixed", STAGING), lifts=lifts)
+    publisher.site.push("1.0", "unrelated")
+    assert publisher.run() == 65
+    publisher.site.push("1.0", "1.0")
+    assert (publisher.run(), publisher.manifests["1.0"]) == (0, small_image("fixed").digest)

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The people of ``tests.harness.in_memory_org``, in an organization created from a ``policy.toml``."""
+
+from collections.abc import Callable
+from typing import Any, Final
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_payload
+from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.policy.bootstrap import draft_first_policy
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.report_types import PolicyError
+from quorumseal.rules.proposals import Enrollment, Proposal, sign_proposal
+from tests.harness.documents import START
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import key, owner, secret
+
+FILE: Final = """
+organization = "acme"
+without_keys = ["pat"]
+[people]
+alice = ["engineering"]
+bob = ["engineering"]
+carol = ["security"]
+dan = ["security"]
+pat = []
+rita = ["managers"]
+[machines]
+ci = ["managers"]
+[root]
+members = ["alice", "bob", "carol"]
+threshold = 2
+[[rule]]
+action = "release"
+products = ["widget", "gadget"]
+quorum = { engineering = 1, security = 1 }
+requesters = ["managers"]
+veto = ["security"]
+[[rule]]
+action = "revoke"
+products = ["widget", "gadget"]
+quorum = { everyone = 2 }
+requester_counts = true
+[[rule]]
+action = "break-glass"
+products = ["gadget"]
+quorum = { engineering = 1, security = 1 }
+requester_counts = true
+checks = { security = ["scan"] }
+waivable = ["scan"]
+duration = "2d"
+[settings]
+approval_order = ["engineering", "security"]
+[calendar]
+holidays = [2027-05-01]
+"""
+JOINED: Final = ("alice", "bob", "carol", "ci", "dan", "rita")
+
+
+def enrollment(label: str, *, agent: str = "", voucher: str = "", **changes: Any) -> Enrollment:
+    """Return the enrollment of a labeled key. For example, ``carol/2`` is the key on her second laptop."""
+    usual = Enrollment(
+        organisation="acme",
+        name=owner(label),
+        key=key(label),
+        agent_key=key(agent or f"{label}/witness"),
+        voucher=key(voucher or f"{label}/invitation"),
+    )
+    return replace(usual, **changes)
+
+
+def first_proposal(file: str = FILE) -> Proposal:
+    return draft_first_policy(file, [*map(enrollment, JOINED)], origin="acme/1", log_key=key("log"), at=START)
+
+
+def with_policy(proposal: Proposal, **changes: Any) -> Proposal:
+    return replace(proposal, policy_payload=write_payload(replace(proposal.policy, **changes)))
+
+
+def error_of(work: Callable[[], object]) -> str:
+    """Return the message of the ``PolicyError`` that a function must raise."""
+    with pytest.raises(PolicyError) as caught:
+        work()
+    return explain_policy_error(caught.value).reason
+
+
+class OrgFromPolicyFile(InMemoryOrg):
+    def __init__(self, file: str = FILE) -> None:
+        first = first_proposal(file)
+        assert first.root is not None
+        super().__init__(
+            first.root,
+            **{name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes", "expires")},
+        )
+
+    @property
+    def memory(self) -> PolicyContext:
+        """The context of a signer with a new laptop, whose only evidence of past times is from witnesses."""
+        return PolicyContext(state=self.state, history=self.store, stored_before=lambda _: 0)
+
+    def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:
+        config = policy_config_of(self.state.root, self.state.policy)
+        return draft_change(config, PolicyEditOptions(**wishes), enrollments, self.memory, at=self.now)
+
+    def signed(self, proposal: Proposal, by: str = "alice bob") -> Proposal:
+        for label in by.split():
+            proposal = sign_proposal(proposal, secret(label), self.state)
+        return proposal
+
+    def grant(self, *enrollments: Enrollment, **wishes: Any) -> None:
+        self.adopt(self.signed(self.wish(*enrollments, **wishes)))

@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: Apache-2.0
+import json
+
+import pytest
+
+from quorumseal.errors import FormatError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.messages.formatting import quorum_text
+from quorumseal.messages.policy_summary import describe_policy, lost_key_text
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_warnings import find_warnings
+from tests.harness.documents import DAY, START
+from tests.policy.harness import FILE, error_of
+
+ANY_TWO = "any 2 people"
+
+
+def suggested(roles: str) -> str:
+    """Return the default policy for a team. In ``a b+c``, p0 has the role a, and p1 has b and c."""
+    people = {f"p{number}": set(held.split("+")) for number, held in enumerate(roles.split())}
+    return suggest_policy_file("acme", ["widget"], people)
+
+
+def founded(file: str) -> tuple[Root, Policy]:
+    return preview_first_policy(read_policy_config(file), at=START)
+
+
+@pytest.mark.parametrize(
+    ("roles", "release", "requester_counts", "revoke", "break_glass", "root"),
+    [
+        ("a b", "1 approval each from a and b", True, ANY_TWO, ANY_TWO, 2),
+        ("a a", ANY_TWO, True, ANY_TWO, ANY_TWO, 2),
+        ("a+b c", "1 approval each from a and c", True, ANY_TWO, ANY_TWO, 2),
+        ("a b c", "1 approval each from a, b, and c", True, ANY_TWO, ANY_TWO, 2),
+        ("a a a", ANY_TWO, False, ANY_TWO, ANY_TWO, 2),
+        ("a a b b", "1 approval each from a and b", False, ANY_TWO, ANY_TWO, 2),
+        ("a a b c", "1 approval each from a, b, and c", True, ANY_TWO, ANY_TWO, 3),
+        (
+            "a a a b b c c",
+            "1 approval each from a, b, and c",
+            False,
+            "1 approval each from a, b, and c",
+            "1 approval each from a and b",
+            4,
+        ),
+    ],
+)
+def test_a_team_gets_rules_that_work_whoever_asks(
+    roles: str, release: str, requester_counts: bool, revoke: str, break_glass: str, root: int
+) -> None:
+    first, policy = founded(suggested(roles))
+    assert [quorum_text(rule.quorum) for rule in policy.rules] == [release, revoke, break_glass, ANY_TWO]
+    assert (policy.rules[0].requester_counts, first.quorum[0].threshold) == (requester_counts, root)
+    assert (policy.log.threshold, policy.rules[1].veto) == (1, frozenset())
+    assert not any("too few" in text.lower() for text in notice_texts(find_warnings(first, policy, at=START)))
+
+
+def test_one_person_is_told_that_it_takes_two() -> None:
+    assert "needs at least two people" in error_of(lambda: read_initial_signers(suggested("a+b")))
+
+
+def test_no_name_writes_into_the_file() -> None:
+    with pytest.raises(FormatError):
+        suggest_policy_file("acme", ["widget"], {"a = []\n[x]": {"a"}})
+
+
+def test_two_people_are_told_what_a_lost_key_costs_and_that_break_glass_saves_nobody() -> None:
+    root, policy = founded(suggested("a b"))
+    assert (
+        lost_key_text(root)
+        == "If p0 or p1 loses their key, it cannot be replaced, and the policy can never change."
+    )
+    assert notice_texts(find_warnings(root, policy, at=START)) == [
+        (
+            "Every policy change requires p0 and p1. In case a key is lost, each of them should add a spare "
+            'key with "quorumseal key rotate --spare".'
+        ),
+        "A regular release of widget is not possible if p0 or p1 is unavailable.",
+        (
+            "A break-glass release requires approval from 2 people, so it involves no fewer people than a "
+            "regular release."
+        ),
+    ]
+
+
+def test_a_sound_policy_gets_no_advice() -> None:
+    root, policy = founded(FILE)
+    assert find_warnings(root, policy, at=START) == []
+    assert lost_key_text(root) == (
+        "A key can be blocked by its owner or by any 2 people. The administrators can then replace it."
+    )
+
+
+ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "says"),
+    [
+        ("threshold = 2", "threshold = 1", "A single administrator, or anyone who steals their key"),
+        ('"carol"]\nthreshold = 2', ALL_FIVE, "in the engineering role can change the policy on their own"),
+        (
+            "threshold = 2",
+            "threshold = 1",
+            "Only 1 of the administrators must agree to weaken a rule that requires 2",
+        ),
+        (
+            'dan = ["security"]',
+            "dan = []",
+            "If carol requests a release of gadget or widget, too few people are left",
+        ),
+        ('"revoke"', '"hold"', "Releases of gadget or widget cannot be revoked"),
+        (
+            "{ engineering = 1, security = 1 }\nrequester_c",
+            "{ security = 2 }\nrequester_c",
+            "can have the same role",
+        ),
+        (
+            "[root]",
+            '[witnesses]\nmembers = ["ci"]\n[root]',
+            "No release can become valid while the agent of ci is offline",
+        ),
+        ("\norg", "expires = 2027-03-01\norg", "Nothing can be released from 1 Mar 2027 on"),
+    ],
+)
+def test_advice_names_what_a_policy_is_short_of(old: str, new: str, says: str) -> None:
+    warnings = find_warnings(*founded(FILE.replace(old, new)), at=START + DAY)
+    assert any(says in text for text in notice_texts(warnings))
+
+
+def test_a_policy_is_described_whole() -> None:
+    config = read_policy_config(FILE)
+    root, policy = preview_first_policy(
+        replace(config, settings=replace(config.settings, drill=True)), at=START
+    )
+    others = "pat (no role; 0 keys), rita (managers)"
+    anyone = "who can include the requester. Anyone can request it."
+    release = (
+        "Requires 1 approval each from engineering and security, not counting the requester. "
+        "The managers role can request it. The security role can veto it."
+    )
+    break_glass = (
+        "An emergency release that expires after 2 days unless it gets the regular approvals. Requires "
+        f"1 approval from engineering and 1 approval from security (with the scan check), {anyone} "
+        "A request can waive the scan check."
+    )
+    emergencies = (
+        "At most 3 per product and quarter. Each waits 10 minutes if it can be vetoed, and needs an "
+        "incident report within 3 days."
+    )
+    witnesses = (
+        "Before a release is valid, the agent of alice, bob, carol, dan, or rita must verify and cosign "
+        "the log. This prevents the coordinator from rewriting the log unnoticed."
+    )
+    assert describe_policy(root, policy, with_keys=False) == [
+        ("People", f"alice (engineering), bob (engineering), carol (security), dan (security), {others}"),
+        ("Machine signer", "ci (managers)"),
+        ("Products", "gadget and widget"),
+        ("  Release", release),
+        ("  Revoke", f"Requires any 2 people, {anyone}"),
+        ("Products", "gadget"),
+        ("  Break-glass", break_glass),
+        (
+            "Deadline",
+            "3 business days (Mon-Fri 09:00-17:00 UTC, except 2027-05-01), with up to 2 extensions.",
+        ),
+        ("Approval order", "engineering, then security"),
+        ("Emergencies", emergencies),
+        ("Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'),
+        ("Witnesses", witnesses),
+        ("Administrators", "Every part of this policy can be changed by any 2 of alice, bob, and carol."),
+    ]
+
+
+def test_nobody_hides_at_the_end_of_a_long_list() -> None:
+    everyone = json.dumps([f"p{number}" for number in range(30)])
+    file = suggested("a " * 30).replace("[root]\n", f"[root]\nmembers = {everyone}\n")
+    lines = dict(describe_policy(*founded(file)))
+    assert all(
+        f"p{number}" in lines[label]
+        for number in range(30)
+        for label in ("People", "Witnesses", "Administrators")
+    )
+
+
+@pytest.mark.parametrize(("product", "is_warned"), [("widget", True), ("gadget", False)])
+def test_a_break_glass_rule_is_compared_only_with_the_release_rule_of_its_product(
+    product: str, is_warned: bool
+) -> None:
+    """A regular release needs three people for gadget and two for widget, and an emergency needs two."""
+    file = FILE.replace('products = ["gadget"]', f'products = ["{product}"]')
+    file = file.replace('products = ["widget", "gadget"]', 'products = ["gadget"]', 1)
+    file += '[[rule]]\naction = "release"\nproducts = ["widget"]\nquorum = { everyone = 1 }\n'
+
+    kinds = {warning.kind for warning in find_warnings(*founded(file), at=START)}
+
+    assert ("break_glass_no_easier" in kinds) == is_warned

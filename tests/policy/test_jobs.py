@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the CI jobs and accounts in a policy."""
+
+import pytest
+
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.policy.key_share_holders import check_share_threshold
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config
+from tests.harness.documents import names
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.policy.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
+
+WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["jobs"]').replace(
+    'requesters = ["managers"]', 'requesters = ["managers", "jobs"]'
+)
+WITH = WITHOUT + FakeOidcIssuer().policy_lines("rita", "ci")
+JOB = (
+    ".github/workflows/release.yml in github.com/acme/widget (repository ID 456789) can request releases of "
+    "widget through ci, with a token from https://issuer.example (github)."
+)
+ACCOUNT = "rita has the account ID 583231 at github.com."
+
+
+def differences(old: str, new: str) -> list[tuple[str, str, bool]]:
+    was, now = first_proposal(old), first_proposal(new)
+    assert was.root is not None
+    found = compare_policies(was.root, was.policy, was.root, now.policy)
+    return [(change.about, change_text(change), change.weakens) for change in found]
+
+
+def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
+    more = WITH + 'pat = "7"\n[accounts."git.acme.example:8443"]\nrita = "7"\n'
+    config = read_policy_config(
+        more.replace("widget", "widget.js").replace("jobs.widget.js", 'jobs."widget.js"')
+    )
+    assert read_policy_config(write_policy_config(config)) == config
+    assert len(config.settings.accounts or ()) == 3
+
+
+def test_founders_read_the_job_and_the_accounts() -> None:
+    first = first_proposal(WITH)
+    assert first.root is not None
+    assert {("CI job", JOB), ("CI account", ACCOUNT)} <= {*describe_policy(first.root, first.policy)}
+
+
+def test_a_new_job_or_account_weakens() -> None:
+    assert differences(WITHOUT, WITH) == [
+        ("job", f"Add a trusted CI job: {JOB}", True),
+        ("account", f"Add a trusted CI account: {ACCOUNT}", True),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("was", "now"),
+    [
+        ("[jobs.widget]", "[jobs.gadget]"),
+        ('provider = "github"', 'provider = "gitlab"'),
+        ("issuer.example", "evil.example"),
+        ("acme/widget", "evil/widget"),
+        ("456789", "456780"),
+        ("release.yml", "ci.yml"),
+        ('accounts."github.com"', 'accounts."gitlab.com"'),
+        ('rita = "583231"', 'pat = "583231"'),
+        ("583231", "666"),
+    ],
+)
+def test_no_field_of_a_job_or_account_changes_unsaid(was: str, now: str) -> None:
+    gone, new = differences(WITH, WITH.replace(was, now))
+    assert (gone[1].startswith("Remove a trusted CI "), gone[2], new[2]) == (True, False, True)
+
+
+def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
+    said = "ci", "Stop requiring a CI token for ci, although the coordinator has its key.", True
+    assert differences(WITH, WITHOUT)[-1] == said
+
+
+def test_whoever_leaves_takes_their_account_along() -> None:
+    org = OrgFromPolicyFile(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
+    org.grant(remove=names("rita"))
+    assert (org.settings.accounts, org.settings.job_machines) == (None, names("ci"))
+
+
+@pytest.mark.parametrize(
+    ("was", "now", "why"),
+    [
+        ('ci = ["jobs"]', 'ci = ["jobs", "engineering"]', "its role engineering can do more"),
+        ('veto = ["security"]', 'veto = ["jobs"]', "its role jobs can do more"),
+        ("{ everyone = 2 }", "{ everyone = 2, jobs = 1 }", "its role jobs can do more"),
+        ('duration = "2d"', 'requesters = ["jobs"]', "its role jobs can do more"),
+        ("[root]", '[witnesses]\nmembers = ["alice", "ci"]\n[root]', "ci cannot be a witness"),
+        ("engineering = 1, security = 1 }\nrequesters", "security = 1 }\nrequesters", "and release alone"),
+        ('"managers", "jobs"', '"managers"', "No rule allows ci to request a release of widget"),
+        ("[jobs.widget]", "[jobs.gizmo]", "No rule allows ci to request a release of gizmo"),
+        ('machine = "ci"', 'machine = "rita"', "no such machine"),
+        ('rita = "583231"', 'ci = "583231"', "no such person"),
+        ('rita = "583231"', 'rita = "583231"\npat = "583231"', "2 people have the same account ID 583231"),
+        ('rita = "583231"', 'rita = "Rita-at-Acme"', "an account must look like"),
+        ('accounts."github.com"', 'accounts."https://github.com"', "an account must look like"),
+        ("https://issuer.example", "http://issuer.example", "the issuer of the CI job"),
+        ("https://issuer.example", "http://127.0.0.1.evil.example", "the issuer of the CI job"),
+        ("https://issuer.example", "https://issuer.example@evil.example", "the issuer of the CI job"),
+        ("https://issuer.example", "https://issuer.example/", "the issuer of the CI job"),
+        ('provider = "github"', 'provider = "gitea"', "github or gitlab"),
+        ("release.yml", "release.yml asks for nothing", "the workflow of the CI job"),
+        ('provider = "github"', 'provider = "github"\nbranch = "main"', "branch"),
+        ('provider = "github"', "", "provider"),
+    ],
+)
+def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:
+    assert was in WITH
+    assert why in error_of(lambda: first_proposal(WITH.replace(was, now)))
+
+
+def test_a_jobs_machine_holds_no_share_of_a_release_key() -> None:
+    policy = first_proposal(WITH).policy
+    check_share_threshold(names("alice carol"), 2, policy)
+    assert "ci cannot hold a key share" in error_of(
+        lambda: check_share_threshold(names("alice ci"), 2, policy)
+    )

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ``policy check`` and ``policy sign`` say about classical keys, and about keys that need no touch."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.bootstrap import draft_first_policy
+from quorumseal.policy.key_kinds import (
+    describe_touch,
+    warn_of_classical_quorums,
+    warn_of_classical_signatures,
+)
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.proposal_builder import DraftBase, draft, keyring_of
+from quorumseal.policy.proposal_review import review_change
+from quorumseal.rules.proposals import Proposal
+from tests.harness.documents import START
+from tests.harness.keys import key, owner
+from tests.policy.harness import FILE, JOINED, OrgFromPolicyFile, enrollment
+
+
+def first_policy(suffix: str, except_for: str = "") -> tuple[Root, Policy]:
+    """Return a first policy in which the keys' labels end in ``suffix``, except for the named signers."""
+    labels = [name if name in except_for.split() else name + suffix for name in JOINED]
+    proposal = draft_first_policy(
+        FILE, [*map(enrollment, labels)], origin="acme/1", log_key=key("log"), at=START
+    )
+    assert proposal.root is not None
+    return proposal.root, proposal.policy
+
+
+def with_keys(org: OrgFromPolicyFile, labels: str) -> Proposal:
+    """Draft a change that gives each labeled key to its owner as their only signing key."""
+    state, keyring = org.state, keyring_of(org.state.policy)
+    signing = {**keyring.signing, **{owner(label): (key(label),) for label in labels.split()}}
+    base = DraftBase(root=state.root, history=state.policy.lineage, seen=state.witness_state.head)
+    return draft(
+        policy_config_of(state.root, state.policy), replace(keyring, signing=signing), base, at=org.now
+    )
+
+
+def signing_warnings(org: OrgFromPolicyFile, proposal: Proposal, labels: str) -> list[str]:
+    own_keys = {*map(key, labels.split())}
+    return [warning.kind for warning in warn_of_classical_signatures(proposal, org.memory, own_keys)]
+
+
+@pytest.fixture
+def mixed() -> OrgFromPolicyFile:
+    """An organization that has just given hybrid keys to two of its three administrators."""
+    org = OrgFromPolicyFile()
+    org.adopt(org.signed(with_keys(org, "alice/hybrid bob/hybrid"), "alice/hybrid bob/hybrid"))
+    return org
+
+
+def test_an_organization_with_hybrid_keys_gets_no_warning() -> None:
+    assert warn_of_classical_quorums(*first_policy("/hybrid")) == []
+    assert warn_of_classical_quorums(*first_policy("/hybrid", except_for="ci")) == []
+
+
+def test_a_classical_organization_gets_one_warning() -> None:
+    [text] = notice_texts(warn_of_classical_quorums(*first_policy("")))
+    assert text.startswith("No signer has a hybrid key")
+
+
+@pytest.mark.parametrize(
+    ("classical", "quorums"),
+    [
+        ("alice", "cosigning the log"),
+        ("alice bob", "a revocation of gadget or widget, a policy change, or cosigning the log"),
+    ],
+)
+def test_one_warning_names_the_quorums_that_classical_keys_can_fill(classical: str, quorums: str) -> None:
+    [text] = notice_texts(warn_of_classical_quorums(*first_policy("/hybrid", except_for=classical)))
+    assert f"enough for {quorums}." in text
+
+
+@pytest.mark.parametrize(
+    ("key_files", "says"),
+    [
+        ("alice", "Every quorum needs someone to touch"),
+        ("dan rita", "passkey for a revocation of gadget or widget, so a script or an AI agent"),
+        ("alice carol", "a break-glass release of gadget, or a policy change, so"),
+    ],
+)
+def test_quorums_without_a_touch_are_named_with_what_a_touch_does_not_prove(
+    key_files: str, says: str
+) -> None:
+    summary, limits = notice_texts(describe_touch(*first_policy("/stick", except_for=key_files)))
+    assert says in summary
+    assert "nothing attests that a listed key really is hardware" in limits
+
+
+def test_signing_in_a_classical_organization_gets_no_warning() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(renew=True)
+    assert signing_warnings(org, org.signed(org.wish(renew_root=True), "alice"), "bob") == []
+
+
+def test_an_administrator_is_warned_before_a_classical_key_completes_a_quorum(
+    mixed: OrgFromPolicyFile,
+) -> None:
+    mixed.adopt(mixed.signed(mixed.wish(renew=True), "alice/hybrid bob/hybrid"))
+    for proposal in mixed.wish(renew=True), mixed.wish(renew_root=True):
+        assert signing_warnings(mixed, proposal, "carol") == []
+        assert signing_warnings(mixed, mixed.signed(proposal, "alice/hybrid"), "bob/hybrid") == []
+        for first, last in ("alice/hybrid", "carol"), ("carol", "alice/hybrid"):
+            assert signing_warnings(mixed, mixed.signed(proposal, first), last) == ["classical_completion"]
+
+
+def test_an_administrator_is_warned_before_endorsing_a_classical_policy_or_root(
+    mixed: OrgFromPolicyFile,
+) -> None:
+    warned = []
+    for signers in "alice/hybrid bob/hybrid", "alice/hybrid carol", "alice/hybrid bob/hybrid":
+        warned.append(signing_warnings(mixed, mixed.wish(renew=True), "alice/hybrid"))
+        mixed.adopt(mixed.signed(mixed.wish(renew=True), signers))
+    assert warned == [["classical_predecessor"], [], ["classical_predecessor"]]
+
+
+@pytest.mark.parametrize(
+    ("label", "says", "is_warned"),
+    [
+        ("carol/hybrid", "Add a second key (ML-DSA-44) to carol's signing key", False),
+        ("alice", "Remove the second key from alice's signing key", True),
+        ("alice/hybrid/hybrid", "Replace the second key of alice's signing key", False),
+        ("alice/2", "Add a new signing key for alice", True),
+        ("alice/hybrid/2", "Add a new signing key for alice", False),
+    ],
+)
+def test_a_change_of_second_keys_is_shown(
+    mixed: OrgFromPolicyFile, label: str, says: str, is_warned: bool
+) -> None:
+    review = review_change(with_keys(mixed, label), mixed.memory, at=mixed.now)
+    [shown] = [change for change in review.differences if change.kind.startswith(("second_key", "key_added"))]
+    assert change_text(shown).startswith(says)
+    assert ("hybrid_key_lost" in {warning.kind for warning in review.warnings}) == is_warned

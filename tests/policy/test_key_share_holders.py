@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Administrators sign a threshold key only if its holders generated it, and are told when they change."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.key_share_holders import (
+    agents_of,
+    check_share_threshold,
+    share_confirmation_message,
+)
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.proposal_checks import check_change
+from quorumseal.policy.proposal_review import ProposalReview, review_change
+from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
+from tests.harness.documents import names
+from tests.harness.keys import key, secret
+from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of
+
+LISTED = (ReleaseKey(key=key("release"), products=names("widget")),)
+
+
+def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int = 2) -> KeyShareHolders:
+    agents = agents_of(names(who), org.state.policy)
+    said = share_confirmation_message("acme", key("release").id, needed, agents, FIRST_HEAD)
+    signed = tuple(secret(f"{name}/witness").sign(said) for name in who.split())
+    making = DkgAttestation(dealings=FIRST_HEAD, confirmations=signed)
+    return KeyShareHolders(
+        key=key("release").id, names=names(who), needed=needed, one_administrator=frozenset(), making=making
+    )
+
+
+def checked(
+    org: OrgFromPolicyFile, *enrollments: Enrollment, listed: Any = LISTED, **wishes: Any
+) -> Proposal:
+    config = replace(policy_config_of(org.state.root, org.state.policy), release_keys=listed)
+    proposal = draft_change(config, PolicyEditOptions(**wishes), enrollments, org.memory, at=org.now)
+    check_change(proposal, org.memory, at=org.now)
+    return proposal
+
+
+def reviewed(org: OrgFromPolicyFile, *enrollments: Enrollment, **wishes: Any) -> ProposalReview:
+    return review_change(checked(org, *enrollments, **wishes), org.memory, at=org.now)
+
+
+def review_text(review: ProposalReview) -> str:
+    """Return the changes and warnings of a review. As on the screen, "!" marks a change that weakens."""
+    changes = [f"{'!' if change.weakens else '·'} {change_text(change)}" for change in review.differences]
+    return "\n".join([*changes, *notice_texts(review.warnings)])
+
+
+def sharing() -> tuple[OrgFromPolicyFile, KeyShareHolders]:
+    org = OrgFromPolicyFile()
+    holders = made_by(org)
+    org.adopt(org.signed(checked(org, holders=holders)))
+    return org, holders
+
+
+def test_a_key_is_in_shares_only_if_the_agents_of_all_its_holders_signed_that() -> None:
+    org = OrgFromPolicyFile()
+    honest = made_by(org)
+    assert "they generated the key together" in review_text(reviewed(org, holders=honest))
+    making, other = honest.making, (ReleaseKey(key=key("own"), products=names("widget")),)
+    for wishes in (
+        {"holders": replace(honest, key=key("own").id), "listed": other},
+        {"holders": replace(honest, needed=3)},
+        {"holders": replace(honest, names=names("bob carol rita"))},
+        {"holders": replace(honest, names=names("alice carol pat rita"))},
+        {"holders": replace(honest, making=replace(making, confirmations=making.confirmations[:2]))},
+        {"holders": replace(honest, making=replace(making, confirmations=making.confirmations[::-1]))},
+        {"holders": made_by(org, needed=4)},
+    ):
+        assert "could have this whole release key" in error_of(lambda: checked(org, **wishes))  # noqa: B023
+    new_laptop = enrollment("rita/2", voucher="rita")
+    assert "could have this whole" in error_of(lambda: checked(org, new_laptop, holders=honest))
+
+
+def test_a_key_that_was_on_a_machine_cannot_be_said_to_be_in_shares() -> None:
+    org = OrgFromPolicyFile()
+    org.adopt(org.signed(checked(org)))
+    claimed = replace(
+        made_by(org), making=DkgAttestation(dealings=FIRST_HEAD, confirmations=(bytes(64),) * 3)
+    )
+    assert "could have this whole" in error_of(lambda: checked(org, holders=claimed))
+
+
+def test_holders_of_one_role_cannot_be_enough() -> None:
+    org = OrgFromPolicyFile()
+    holders = made_by(org, "alice bob carol")
+    assert "The 2 holders in the engineering role could sign" in error_of(
+        lambda: checked(org, holders=holders)
+    )
+
+
+def test_people_hear_how_few_could_sign() -> None:
+    org = OrgFromPolicyFile(FILE.replace("engineering = 1", "engineering = 2", 1))
+    review = reviewed(org, holders=replace(made_by(org), one_administrator=names("alice rita")))
+    assert "the computers of alice and rita could sign with the release key alone" in review_text(review)
+    assert "2 holders could sign with the release key, although a release requires 3" in review_text(review)
+
+
+@pytest.mark.parametrize(
+    ("holding", "needed", "remove", "said"),
+    [
+        ("alice carol ci", 2, "", "! Give a key share to a new agent of ci."),
+        ("alice carol rita", 2, "rita", "2 of the agents of alice and carol can sign"),
+        ("alice dan ci", 2, "", "carol and rita may still have their key shares"),
+        ("alice carol rita", 3, "", "2 holders can still sign with their old shares"),
+        ("alice carol rita", 3, "rita", "the release key could no longer sign"),
+    ],
+)
+def test_people_hear_what_other_holders_mean(holding: str, needed: int, remove: str, said: str) -> None:
+    org, holders = sharing()
+    changed = replace(holders, names=names(holding), needed=needed)
+    assert said in review_text(reviewed(org, holders=changed, remove=names(remove)))
+
+
+def test_a_holders_new_agent_weakens_the_policy() -> None:
+    org, _ = sharing()
+    differences = reviewed(org, enrollment("rita/2", voucher="rita")).differences
+    assert [change.weakens for change in differences if change.about == "holders"] == [True]
+
+
+def test_holders_stay_with_their_key_and_go_with_it() -> None:
+    org, holders = sharing()
+    org.grant(renew=True)
+    assert org.settings.holders == holders
+    assert "Key shares" in dict(describe_policy(org.state.root, org.state.policy))
+    assert "there is no threshold key" in review_text(reviewed(org, listed=()))
+
+
+def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_holders() -> None:
+    org, holders = sharing()
+    settings = org.state.policy.notes
+    org.change_by_newer_version()
+    org.change_by_newer_version(notes=settings)
+    warnings = review_text(reviewed(org, holders=replace(holders, names=names("alice dan ci"))))
+    assert "carol and rita may still have their key shares" in warnings
+    assert "cannot read an earlier policy" in warnings
+
+
+def test_holders_who_all_use_the_approval_page_cannot_be_enough() -> None:
+    policy = OrgFromPolicyFile().state.policy
+    signers = tuple(
+        replace(signer, keys=(*signer.keys, key(f"{signer.name}/phone"))) if signer.name != "ci" else signer
+        for signer in policy.signers
+    )
+    holders = names("alice carol rita")
+    check_share_threshold(holders, 2, policy)
+    assert "passkey" in error_of(lambda: check_share_threshold(holders, 2, replace(policy, signers=signers)))

@@ -1,0 +1,236 @@
+# SPDX-License-Identifier: Apache-2.0
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_checks import check_change
+from quorumseal.rules.proposals import Enrollment, Proposal
+from tests.harness.documents import DAY, names
+from tests.harness.keys import key, key_ids
+from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of
+
+SPARE = enrollment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
+
+
+def holds(proposal: Proposal, name: str, labels: str) -> bool:
+    return keyring_of(proposal.policy).keys_of(name) == tuple(map(key, labels.split()))
+
+
+def revoked(proposal: Proposal) -> set[str]:
+    return {revoked_key.id for revoked_key in proposal.policy.revoked_keys}
+
+
+def test_without_wishes_nothing_changes() -> None:
+    org = OrgFromPolicyFile()
+    same = org.wish()
+    check_change(same, org.memory, at=org.now)
+    assert same.root is None
+    assert compare_policies(org.state.root, org.state.policy, org.state.root, same.policy) == ()
+
+
+def test_a_newcomer_is_listed_with_the_keys_of_the_enrollment_and_witnesses() -> None:
+    org = OrgFromPolicyFile()
+    added = org.wish(
+        enrollment("eve"), enrollment("zed"), add={"eve": names("security"), "bob": names("managers")}
+    )
+    roles = {signer.name: signer.roles for signer in added.policy.signers}
+    assert holds(added, "eve", "eve eve/witness")
+    assert (roles["eve"], roles["bob"]) == (
+        names("security everyone"),
+        names("engineering managers everyone"),
+    )
+    assert "zed" not in roles
+    assert "acme/eve" in {witness.name for witness in added.policy.log.witnesses}
+    machine = org.wish(enrollment("eve"), add={"eve": names("security")}, as_machines=True)
+    assert "eve" not in machine.policy.persons
+
+
+def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_owner() -> None:
+    org, both = OrgFromPolicyFile(), {"eve": names("security"), "bob": names("")}
+    org.grant(enrollment("eve/phone", agent_key=None), enrollment("bob/phone", agent_key=None), add=both)
+    next_phones = [enrollment(f"{name}/2/phone", agent_key=None) for name in both]
+    unnamed, named = org.wish(*next_phones), org.wish(*next_phones, add=both)
+    check_change(named, org.memory, at=org.now)
+    assert holds(unnamed, "eve", "eve/phone")
+    assert holds(unnamed, "bob", "bob bob/phone bob/witness")
+    assert holds(named, "eve", "eve/2/phone")
+    assert holds(named, "bob", "bob bob/2/phone bob/witness")
+
+
+@pytest.mark.parametrize(
+    ("enrolled", "wishes", "says"),
+    [
+        ([], {"add": {"eve": names("")}}, "eve has no key, and must join"),
+        ([enrollment("eve", key=None)], {"add": {"eve": names("")}}, "eve has no key"),
+        ([enrollment("eve", key=key("bob"))], {"add": {"eve": names("")}}, "eve has no key"),
+        (
+            [enrollment("eve"), enrollment("eve/2")],
+            {"add": {"eve": names("")}},
+            "More than one set of keys has been enrolled as eve",
+        ),
+        ([], {"remove": names("eve")}, "Cannot remove eve"),
+        ([], {"remove": names("alice carol")}, "the policy could never change again"),
+        ([], {"revoke": names("alice carol")}, "the policy could never change again"),
+        ([], {"revoke": names("eve")}, "No policy has ever listed a signer or key eve"),
+    ],
+)
+def test_a_wish_that_cannot_be_is_refused(
+    enrolled: list[Enrollment], wishes: dict[str, Any], says: str
+) -> None:
+    assert says in error_of(lambda: OrgFromPolicyFile().wish(*enrolled, **wishes))
+
+
+def test_of_two_enrollments_the_named_one_is_taken() -> None:
+    chosen = frozenset({fingerprint(key("eve/2"))})
+    added = OrgFromPolicyFile().wish(
+        enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
+    )
+    assert holds(added, "eve", "eve/2 eve/2/witness")
+
+
+def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
+    org = OrgFromPolicyFile(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
+    gone = org.wish(remove=names("carol"))
+    assert holds(gone, "carol", "")
+    assert (revoked(gone), len(gone.policy.log.witnesses)) == (set(), 1)
+    assert gone.root is not None
+    assert [signer.name for signer in gone.root.signers] == ["alice", "bob"]
+    org.grant(remove=names("carol"))
+    assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/witness")
+
+
+def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrollment() -> None:
+    org = OrgFromPolicyFile()
+    config = replace(policy_config_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
+    enrolled = [enrollment("dan/2", voucher="dan"), enrollment("pat")]
+    bare = draft_change(config, PolicyEditOptions(), enrolled, org.memory, at=org.now)
+    assert holds(bare, "dan", "")
+    assert holds(bare, "pat", "")
+
+
+@pytest.mark.parametrize(
+    ("enrolled", "wishes", "keys"),
+    [
+        ([enrollment("carol/2", agent="carol/witness", voucher="carol")], {}, "carol/2 carol/witness"),
+        ([SPARE], {}, "carol carol/spare carol/witness"),
+        ([enrollment("carol/2")], {}, "carol carol/witness"),  # the coordinator invites whom it likes
+        ([enrollment("carol/2")], {"add": {"carol": names("")}}, "carol/2 carol/2/witness"),
+        ([enrollment("carol/2", voucher="carol/witness")], {}, "carol carol/witness"),
+        ([enrollment("carol/2", voucher="dan")], {}, "carol carol/witness"),
+        (
+            [enrollment("carol/2", voucher="carol"), enrollment("carol/3", voucher="carol")],
+            {},
+            "carol carol/witness",
+        ),
+    ],
+)
+def test_keys_that_work_give_way_only_to_their_own_word_or_the_proposers(
+    enrolled: list[Enrollment], wishes: dict[str, Any], keys: str
+) -> None:
+    proposal = OrgFromPolicyFile().wish(*enrolled, **wishes)
+    assert holds(proposal, "carol", keys)
+    assert (proposal.root is None, revoked(proposal)) == (keys == "carol carol/witness", set())
+
+
+def test_an_old_enrollment_does_not_bring_back_a_replaced_key() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(enrollment("carol/2", agent="carol/witness", voucher="carol"))
+    replayed = (
+        enrollment("carol", agent="carol/witness", voucher="carol/2"),
+        enrollment("carol/3", voucher="carol"),
+    )
+    assert holds(org.wish(*replayed), "carol", "carol/2 carol/witness")
+
+
+@pytest.mark.parametrize(
+    ("enrolled", "keys"),
+    [
+        ([], ""),
+        ([enrollment("carol/2")], "carol/2 carol/2/witness"),
+        ([enrollment("carol/thief", voucher="carol"), enrollment("carol/2")], "carol/2 carol/2/witness"),
+        ([enrollment("carol/thief", voucher="carol")], ""),
+        ([enrollment("carol", agent="carol/thief")], ""),
+        ([enrollment("carol/thief", agent="carol/witness")], ""),
+    ],
+)
+def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrollment], keys: str) -> None:
+    org = OrgFromPolicyFile()
+    org.block("carol", "alice bob")
+    proposal = org.wish(*enrolled)
+    assert holds(proposal, "carol", keys)
+    assert revoked(proposal) == key_ids("carol carol/witness")
+    check_change(proposal, org.memory, at=org.now)
+    org.adopt(org.signed(proposal))
+
+
+def test_whose_keys_were_revoked_first_gets_new_ones_later_and_is_still_in_the_root() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(revoke=names("carol"))
+    proposal = org.wish(enrollment("carol/thief", voucher="carol"), enrollment("carol/2"))
+    assert holds(proposal, "carol", "carol/2 carol/2/witness")
+    assert proposal.root is not None
+    assert key("carol/2") in proposal.root.keys
+
+
+def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(SPARE)
+    laptop, spare = ({"revoke": frozenset({fingerprint(key(label))})} for label in ("carol", "carol/spare"))
+    assert holds(org.wish(enrollment("carol/2"), **laptop), "carol", "carol/2 carol/spare carol/2/witness")
+    assert holds(org.wish(enrollment("carol/spare"), **laptop), "carol", "carol/spare carol/spare/witness")
+    assert revoked(org.wish(**laptop)) == key_ids("carol carol/witness")
+    assert holds(org.wish(**spare), "carol", "carol carol/witness")
+
+
+def test_a_key_counts_as_stolen_a_week_before_its_block_unless_somebody_knows_better() -> None:
+    org = OrgFromPolicyFile()
+    org.block("carol", "dan")  # nobody seconds it
+    org.release("1.0")
+    first = org.state.witness_state.head
+    org.wait(8 * DAY)
+    org.release("1.1")
+    org.block("carol", "alice bob")
+    org.wait(30 * DAY)
+
+    def good_until(**wishes: Any) -> set[str]:
+        return {revoked_key.good_until for revoked_key in org.wish(**wishes).policy.revoked_keys}
+
+    assert good_until() == {first}
+    assert good_until(since=org.now) == {org.state.witness_state.head}
+    org.grant()
+    assert good_until(revoke=names("carol"), since=org.now) == {first}, "it never covers more again"
+    assert good_until(revoke=names("carol"), since=org.now - 99 * DAY) == {FIRST_HEAD}
+
+
+def test_a_policy_is_renewed_on_request_or_so_that_a_key_can_be_revoked() -> None:
+    org = OrgFromPolicyFile()
+    org.wait(400 * DAY)
+    assert org.wish().policy.expires < org.now
+    assert org.wish(renew=True).policy.expires > org.now + 364 * DAY
+    assert org.wish(revoke=names("dan")).policy.expires > org.now
+
+
+def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(enrollment("carol/2", agent="carol/witness", voucher="carol"))
+    org.grant(replace(SPARE, voucher=key("carol/2")))
+    org.block("carol", "alice bob", keys=key_ids("carol/spare"))
+    assert revoked(org.wish()) == key_ids("carol carol/spare"), "with the earlier, retired key"
+    assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/2 carol/spare carol/witness")
+
+
+def test_unattended_no_key_is_listed_on_the_coordinators_word() -> None:
+    org, new, false = OrgFromPolicyFile(), enrollment("carol/2"), enrollment("carol/false")
+    read_out = frozenset({fingerprint(key("carol/2"))})
+    assert holds(org.wish(SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
+    org.block("carol", "alice bob")
+    assert "Only the coordinator claims" in error_of(lambda: org.wish(false, is_unattended=True))
+    assert "does not list the key" in error_of(lambda: org.wish(false, confirmed=read_out))
+    assert holds(org.wish(new, is_unattended=True, confirmed=read_out), "carol", "carol/2 carol/2/witness")

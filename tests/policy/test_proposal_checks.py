@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+from functools import partial
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.signers import Key
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.proposal_builder import DraftBase, draft, keyring_of
+from quorumseal.policy.proposal_checks import (
+    check_change,
+    check_first_policy,
+    check_since,
+    check_sponsored,
+)
+from quorumseal.rules.proposals import Proposal
+from tests.harness.documents import DAY, START, names, revoked_keys
+from tests.harness.keys import key
+from tests.kernel.results import answer
+from tests.policy.harness import OrgFromPolicyFile, enrollment, error_of, first_proposal, with_policy
+
+FIRST = first_proposal()
+KEYS = keyring_of(FIRST.policy)
+OWN = (key("alice"), key("alice/witness"))
+
+
+def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
+    return draft_log_change(org.state, org.store, origin=origin, log_key=key("log/2"), at=org.now)
+
+
+@pytest.mark.parametrize(
+    ("changes", "says"),
+    [
+        ({"signing": {**KEYS.signing, "alice": (key("mallory"),)}}, "does not list exactly your keys"),
+        (
+            {"signing": {**KEYS.signing, "alice": (key("alice"), key("mallory"))}},
+            "your keys under the name alice",
+        ),
+        ({"agents": {**KEYS.agents, "alice": key("mallory")}}, "does not list exactly your keys"),
+        (
+            {"signing": {**KEYS.signing, "dan": (key("dan"), key("mallory"))}},
+            'keys for dan that "join" cannot have',
+        ),
+        ({"signing": {**KEYS.signing, "dan": (key("dan/phone"),)}}, 'keys for dan that "join" cannot have'),
+        ({"signing": {**KEYS.signing, "dan": (Key(scheme="odd", public="x"),)}}, "cannot use"),
+        ({"revoked": revoked_keys("alice/next")}, "cannot be displayed in full"),
+    ],
+)
+def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any], says: str) -> None:
+    assert FIRST.root is not None
+    hostile = draft(
+        policy_config_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START
+    )
+    assert says in error_of(lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START))
+
+
+def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
+    assert FIRST.root is not None
+    listed = ReleaseKey(key=key("mallory"), products=names("widget"))
+    hostile = draft(
+        replace(policy_config_of(FIRST.root, FIRST.policy), release_keys=(listed,)),
+        KEYS,
+        DraftBase(),
+        at=START,
+    )
+    assert "after the organization has been created" in error_of(
+        lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START)
+    )
+
+
+def test_a_founder_signs_a_founding_of_their_organization_that_has_not_ended() -> None:
+    assert check_first_policy(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
+    assert "does not create other" in error_of(
+        lambda: check_first_policy(FIRST, "other", "alice", OWN, at=START)
+    )
+    for at in (START + 400 * DAY, START - 400 * DAY):
+        assert "not within the next two years" in error_of(
+            partial(check_first_policy, FIRST, "acme", "alice", OWN, at=at)
+        )
+
+
+def test_a_revoked_key_never_counts_for_more_than_before() -> None:
+    org = OrgFromPolicyFile()
+    org.release()
+    org.grant(revoke=names("dan"))
+    honest, head = org.wish(), org.state.witness_state.head
+    first, second = honest.policy.revoked_keys
+    assert first.good_until == FIRST_HEAD != head
+
+    def error(*revoked: object) -> str:
+        return error_of(
+            lambda: check_change(with_policy(honest, revoked_keys=revoked), org.memory, at=org.now)
+        )
+
+    assert "revoked key valid again" in error(first)
+    assert "revoked key valid again" in error(first, replace(second, good_until=head))
+    assert "same key twice" in error(first, replace(second, good_until=head), second)
+
+
+def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
+    org = OrgFromPolicyFile()
+    honest, other = org.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
+    hostile: list[tuple[dict[str, Any], str]] = [
+        ({"seen": other}, "proposal.seen"),
+        ({"history": ()}, "proposal.stale"),
+        ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
+        ({"notes": {**org.settings.to_json(), "unknown": 1}}, "proposal.unreadable"),
+        ({"notes": replace(org.settings, drill=True).to_json()}, "proposal.unsafe"),
+    ]
+    for changes, code in hostile:
+        assert answer(check_change, with_policy(honest, **changes), org.memory, at=org.now) == code
+
+
+def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
+    org = OrgFromPolicyFile()
+    org.release()
+    org.grant(renew=True)
+    honest = log_change(org, "acme/2")
+    check_change(honest, org.memory, at=org.now)
+    for inherited in ((), (*honest.inherited, Outcome(commit=FIRST_HEAD))):
+        hostile = replace(with_policy(honest, seen=heads_of(inherited)[-1]), inherited=inherited)
+        assert "exactly the releases" in error_of(partial(check_change, hostile, org.memory, at=org.now))
+
+
+def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> None:
+    """Witnesses follow such a log (W5), and verifiers would accept a release under that policy."""
+    org = OrgFromPolicyFile()
+    honest = log_change(org, "acme/2")
+    hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
+    assert answer(check_change, hostile, org.memory, at=org.now) == "proposal.unsafe"
+
+
+@pytest.mark.parametrize("days", [0, 400])
+@pytest.mark.parametrize("origin", ["acme/1", "acme/2"])
+def test_a_coordinator_may_propose_another_log_or_key_also_after_the_policy_has_ended(
+    origin: str, days: int
+) -> None:
+    org = OrgFromPolicyFile()
+    org.wait(days * DAY)
+    proposal = log_change(org, origin)
+    check_sponsored(proposal, org.memory, at=org.now + DAY)
+    org.adopt(org.signed(proposal))
+
+
+def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whole() -> None:
+    org = OrgFromPolicyFile()
+    added = org.wish(enrollment("eve"), add={"eve": names("security")})
+    new_root = org.signed(org.wish(enrollment("carol/2"), add={"carol": names("")}), "alice")
+    for sponsored in (org.signed(added, "alice"), new_root):
+        check_sponsored(sponsored, org.memory, at=org.now)
+    hostile = [
+        added,
+        with_policy(log_change(org), expires=org.now + 700 * DAY),
+        replace(new_root, policy_signatures=()),  # another policy beside a root that alice has signed
+        org.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
+    ]
+    for proposal in hostile:
+        assert "No policy administrator" in error_of(
+            partial(check_sponsored, proposal, org.memory, at=org.now)
+        )
+
+
+def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:
+    org = OrgFromPolicyFile()
+    org.release()
+    org.wait(DAY)
+    proposal = org.wish(revoke=names("carol"), since=org.now)
+    check_since(proposal, org.memory, org.now)
+    assert "existed before 4 Jan 2027, 09:00" in error_of(lambda: check_since(proposal, org.memory, START))

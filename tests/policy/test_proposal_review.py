@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.messages.formatting import (
+    awaited_text,
+    format_log_verification_code,
+    format_verification_code,
+)
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_summary import list_keys
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.proposal_checks import check_sponsored
+from quorumseal.policy.proposal_review import ProposalReview, missing_signatures, review_change
+from quorumseal.rules.proposals import Proposal
+from tests.harness.documents import DAY, names, revoked_keys
+from tests.harness.keys import key
+from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of, with_policy
+
+
+def review(org: OrgFromPolicyFile, proposal: Proposal) -> ProposalReview:
+    return review_change(proposal, org.memory, at=org.now)
+
+
+def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    org.wait(DAY)
+    theft = org.now
+    org.release("1.1")
+    org.release("1.2", by="alice dan")
+    org.release("1.3", by="alice dan", witness="carol")
+    org.block("carol", "alice bob")
+    said = review(org, org.signed(org.wish(enrollment("carol/2"), since=theft), "bob"))
+    assert (said.invalidated, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
+    assert notice_texts(said.consequences) == [
+        (
+            "The revoked keys of carol still count for requests that were fully approved by 4 Jan 2027, "
+            "09:01 UTC, and for no later ones. The time of a theft is rounded down to an approved request, "
+            "whoever signed it. Here, that is the release of widget 1.0."
+        ),
+    ]
+    assert notice_texts(said.warnings) == [
+        "These releases become invalid until they are reapproved: widget@1.1 and widget@1.3."
+    ]
+    assert notice_texts(said.unknowns) == [
+        (
+            "Quorumseal cannot confirm that the new keys belong to carol. Call carol and compare the "
+            "fingerprints."
+        )
+    ]
+    org.grant(since=theft)
+    said = review(org, org.wish(revoke=names("carol"), since=theft - 2 * DAY))
+    assert (said.invalidated, notice_texts(said.consequences)) == (
+        ("widget@1.0",),
+        ["Every signature by the revoked keys of carol becomes invalid."],
+    )
+
+
+def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(remove=names("dan"))
+    returning = org.wish(enrollment("dan", agent="dan/2"), add={"dan": names("security")})
+    org.block("rita", "alice bob")
+    assert notice_texts(review(org, returning).warnings) == [
+        "This change does not revoke the blocked keys of rita, so your users will continue to trust them.",
+        f"dan gets a key that was previously listed for dan: {fingerprint(key('dan'))}",
+    ]
+
+
+def test_it_gives_only_advice_that_is_new() -> None:
+    org = OrgFromPolicyFile()
+    assert "Too few approvers have keys to approve a release of gadget or widget." in notice_texts(
+        review(org, org.wish(revoke=names("carol dan"))).warnings
+    )
+    org.grant(revoke=names("carol dan"))
+    assert (
+        review(
+            org,
+            with_policy(org.wish(), revoked_keys=org.state.policy.revoked_keys + revoked_keys("x")),
+        ).warnings
+        == ()
+    )
+
+
+def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
+    org = OrgFromPolicyFile()
+    org.submit_request()
+    assert notice_texts(review(org, org.wish(renew=True)).consequences) == [
+        "The new policy interrupts these open requests: widget@1.0.",
+    ]
+    said = review(
+        org,
+        draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log/2"), at=org.now),
+    )
+    assert notice_texts(said.consequences) == [
+        (
+            "The current log ends. The new log inherits all releases and revocations that this computer "
+            "knows of (0 in total)."
+        ),
+        "The new policy interrupts these open requests: widget@1.0.",
+    ]
+    assert notice_texts(said.unknowns) == [
+        (
+            "Quorumseal cannot confirm that your coordinator's operator requested this change to the log. "
+            "Call the operator and ask."
+        )
+    ]
+
+
+@pytest.mark.parametrize(
+    ("members", "by", "awaited"),
+    [
+        ("alice bob carol", "", "2 of alice, bob, and carol"),
+        ("alice bob carol", "alice", "bob or carol"),
+        ("alice bob carol", "alice carol", ""),
+        ("alice bob", "alice", "bob"),
+        ("alice dan rita", "alice", "bob or carol, and for dan or rita"),
+        ("alice dan rita", "alice bob", "dan or rita"),
+    ],
+)
+def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
+    members: str, by: str, awaited: str
+) -> None:
+    org = OrgFromPolicyFile()
+    config = read_policy_config(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
+    proposal = org.signed(draft_change(config, PolicyEditOptions(), [], org.memory, at=org.now), by)
+    assert awaited_text(missing_signatures(proposal, org.state)) == awaited
+
+
+def test_nobody_waits_for_a_blocked_key() -> None:
+    org = OrgFromPolicyFile()
+    org.block("carol", "alice bob")
+    proposal = org.signed(org.wish(enrollment("carol/2")), "alice")
+    assert awaited_text(missing_signatures(proposal, org.state)) == "bob"
+
+
+def test_the_code_is_the_whole_digest() -> None:
+    assert format_verification_code("sha256:" + "0123456789abcdef" * 4) == " ".join(
+        ["00291 17767 35243 52719"] * 4
+    )
+
+
+def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
+    org = OrgFromPolicyFile()
+    forged = org.signed(org.wish(enrollment("bob/false", voucher="bob")), "alice bob/false")
+    assert review(org, forged).signed_by == ("alice",)
+    own = tuple(signature for signature in forged.policy_signatures if signature.keyid == key("bob/false").id)
+    unnamed = replace(forged, policy_signatures=own)
+    assert "No policy administrator" in error_of(lambda: check_sponsored(unnamed, org.memory, at=org.now))
+    assert review(org, org.signed(forged, "bob")).signed_by == ("alice", "bob")
+
+
+def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
+    org, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
+    org.grant(remove=names("dan"))
+    changes = review(org, org.wish(revoke=names("dan"))).differences
+    assert f"Revoke the key {named}." in map(change_text, changes)
+    org.grant(revoke=names("dan"))
+    assert ("revoked", named) in list_keys(org.state.root, org.state.policy, set(), org.memory.owners)
+
+
+def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() -> None:
+    one, other = OrgFromPolicyFile(), OrgFromPolicyFile()
+    one.grant(renew=True)
+    other.grant(renew_root=True)
+    sizes, codes = zip(
+        *(format_log_verification_code(file.state).split(": ") for file in (one, other)), strict=True
+    )
+    assert sizes == (str(one.state.size),) * 2
+    assert codes[0] != codes[1]

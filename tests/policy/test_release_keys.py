@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests release keys in policy.toml, and how they are shown to the administrators (A5)."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config, write_release_key
+from quorumseal.policy.satisfiability import check_policy_config
+from tests.harness.documents import names
+from tests.harness.in_memory_org import POLICY, ROOT
+from tests.harness.keys import key, secret
+from tests.policy.harness import OrgFromPolicyFile, error_of
+
+PLAN = write_policy_config(policy_config_of(ROOT, POLICY))
+
+
+def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKey, ...]:
+    return (ReleaseKey(key=key(label), products=names(products)),)
+
+
+@pytest.mark.parametrize("label", ["release", "release/p256"])
+def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
+    config = read_policy_config(
+        write_policy_config(policy_config_of(ROOT, replace(POLICY, release_keys=listing(label))))
+    )
+    check_policy_config(config, is_first_policy=False)
+    assert config.release_keys == listing(label)
+
+
+@pytest.mark.parametrize(
+    ("lines", "says"),
+    [
+        (write_release_key(*listing(products="nothing")), "which has no release rule"),
+        (write_release_key(*listing(products="")), "must name a product"),
+        (write_release_key(*listing()) + write_release_key(*listing("other")), "2 release keys for widget"),
+        (write_release_key(*listing("dan/phone")), "that ssh-add -L prints"),
+        (f'[[release_key]]\nkey = "{secret("dan/stick").public.ssh_line}"', "that ssh-add -L prints"),
+        ('[[release_key]]\nkey = "ssh-ed25519 !"', "that ssh-add -L prints"),
+    ],
+    ids=lambda text: text[-24:],
+)
+def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
+    assert says in error_of(
+        lambda: check_policy_config(read_policy_config(PLAN + lines), is_first_policy=False)
+    )
+
+
+def test_two_products_cannot_share_a_release_key() -> None:
+    rules = tuple(replace(rule, products=names("widget toy")) for rule in POLICY.rules)
+    shared = policy_config_of(ROOT, replace(POLICY, rules=rules, release_keys=listing(products="widget toy")))
+    error = error_of(lambda: check_policy_config(shared, is_first_policy=False))
+    assert "One release key lists toy and widget" in error
+    separate = replace(shared, release_keys=(*listing(), *listing("other", "toy")))
+    check_policy_config(separate, is_first_policy=False)
+
+
+def test_moving_a_key_to_another_product_is_shown_as_weakening() -> None:
+    old, new = (replace(POLICY, release_keys=listing(products=text)) for text in ("widget", "toy"))
+    [shown] = compare_policies(ROOT, old, ROOT, new)
+    assert shown.weakens
+    assert "(previously widget)" in change_text(shown)
+
+
+def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
+    org = OrgFromPolicyFile()
+    org.change(release_keys=listing())
+    policy = org.wish(revoke=names(fingerprint(key("release")))).policy
+    assert (policy.release_keys, [revoked_key.id for revoked_key in policy.revoked_keys]) == (
+        (),
+        [key("release").id],
+    )

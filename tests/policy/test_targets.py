@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how targets and publishers are written, checked, displayed, and removed."""
+
+import re
+
+import pytest
+
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_file_reader import read_policy_config
+from quorumseal.policy.policy_file_writer import write_policy_config
+from tests.harness.documents import names
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.policy.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
+
+WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["publishers"]')
+WITH = f"""{WITHOUT}
+[targets.widget-pypi]
+product = "widget"
+files = ["widget-{{version}}.tar.gz"]
+location = "pypi:widget"
+publisher = "ci"
+"""
+TARGET = "When a release is approved, ci delivers widget-{version}.tar.gz of widget to pypi:widget."
+
+
+def differences(old: str, new: str) -> list[tuple[str, bool]]:
+    was, now = first_proposal(old), first_proposal(new)
+    assert was.root is not None
+    found = compare_policies(was.root, was.policy, was.root, now.policy)
+    return [(change_text(change), change.weakens) for change in found]
+
+
+def test_targets_survive_a_round_trip() -> None:
+    more = 'manual = true\nbreak_glass = true\n[targets."a.b"]\nproduct = "gadget"\nfiles = ["b", "a/*"]\n'
+    config = read_policy_config(WITH + more)
+    assert read_policy_config(write_policy_config(config)) == config
+    assert [target.name for target in config.settings.targets or ()] == ["a.b", "widget-pypi"]
+
+
+def test_a_setting_that_is_false_is_the_same_as_an_omitted_setting() -> None:
+    assert read_policy_config(WITH + "manual = false\nbreak_glass = false\n") == read_policy_config(WITH)
+
+
+def test_the_example_in_the_comments_is_valid() -> None:
+    (example,) = re.findall(r"# \[targets.*?\n\n", write_policy_config(read_policy_config(FILE)), re.DOTALL)
+    config = read_policy_config(FILE + re.sub("(?m)^# ", "", example))
+    assert [target.location for target in config.settings.targets or ()] == ["pypi:widget"]
+
+
+def test_the_summary_shows_each_target() -> None:
+    first = first_proposal(WITH)
+    assert first.root is not None
+    assert ("Target", f"widget-pypi: {TARGET}") in describe_policy(first.root, first.policy)
+
+
+def test_adding_and_removing_a_target_both_need_attention() -> None:
+    assert differences(WITHOUT, WITH) == [(f"Add the target widget-pypi. {TARGET}", True)]
+    assert differences(WITH, WITHOUT) == [(f"Remove the target widget-pypi. Old target: {TARGET}", True)]
+
+
+@pytest.mark.parametrize(
+    ("was", "now"),
+    [
+        ('product = "widget"', 'product = "gadget"'),
+        (".tar.gz", ".*"),
+        ("pypi:widget", "pypi:other"),
+        ('location = "pypi:widget"', ""),
+        ('publisher = "ci"', ""),
+        ('publisher = "ci"', 'publisher = "ci"\nmanual = true'),
+        ('publisher = "ci"', 'publisher = "ci"\nbreak_glass = true'),
+    ],
+)
+def test_a_change_to_any_field_is_displayed_and_needs_attention(was: str, now: str) -> None:
+    ((text, weakens),) = differences(WITH, WITH.replace(was, now))
+    assert (weakens, text.count(TARGET + " Old"), text.endswith(f"Old target: {TARGET}")) == (True, 0, True)
+
+
+def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentials() -> None:
+    org = OrgFromPolicyFile(WITH + "manual = true\nbreak_glass = true\n")
+    before = org.state
+    org.grant(remove=names("ci"))
+    assert [
+        (target.location, target.publisher, target.break_glass) for target in org.settings.targets or ()
+    ] == [("pypi:widget", None, True)]
+    changes = compare_policies(before.root, before.policy, org.state.root, org.state.policy)
+    assert any(
+        change.weakens and "revoke its registry credentials" in change_text(change) for change in changes
+    )
+
+
+@pytest.mark.parametrize(
+    ("was", "now", "why"),
+    [
+        (
+            '["widget", "gadget"]',
+            '["gadget"]',
+            "[targets.widget-pypi] lists widget, but the policy has no such product",
+        ),
+        ('publisher = "ci"', 'publisher = "rita"', "rita, which is not a machine signer with the role"),
+        ('ci = ["publishers"]', "ci = []", "ci, which is not a machine signer with the role"),
+        ('ci = ["publishers"]', 'ci = ["publishers", "managers"]', "but its role managers can"),
+        ('ci = ["publishers"]', 'ci = ["publishers", "engineering"]', "but its role engineering can"),
+        ('veto = ["security"]', 'veto = ["publishers"]', "but its role publishers can"),
+        ('duration = "2d"', 'requesters = ["publishers"]', "but its role publishers can"),
+        ("pypi:widget", "git:https://alice:hunter2@acme.example", "without credentials"),
+        ("widget-{version}", "../widget", "must look like widget-{version}-*.whl"),
+        ('["widget-{version}.tar.gz"]', "[]", "files"),
+        ('publisher = "ci"', "manual = true", "needs a publisher"),
+        ('publisher = "ci"', 'name = "other"', "name"),
+        ('publisher = "ci"', "[targets.widget-pypi]", "twice"),
+        ("[targets.widget-pypi]", "[targets.PyPI]", "PyPI"),
+    ],
+)
+def test_an_unsafe_or_inconsistent_target_is_refused(was: str, now: str, why: str) -> None:
+    assert was in WITH
+    message = error_of(lambda: first_proposal(WITH.replace(was, now)))
+    assert (why in message, "hunter2" in message) == (True, False), message
+
+
+@pytest.mark.parametrize("roles", ['["publishers"]', '["publishers", "managers"]'])
+def test_the_machine_signer_of_a_ci_job_cannot_be_a_publisher(roles: str) -> None:
+    policy = WITH.replace('["publishers"]', roles) + FakeOidcIssuer().policy_lines("rita", "ci")
+    assert re.search("No rule allows ci|ci is a publisher", error_of(lambda: first_proposal(policy)))
+
+
+@pytest.mark.parametrize(
+    ("added", "text"),
+    [
+        ("break_glass = true", "accepts break-glass releases"),
+        ("tags_start_requests = true", "ignores new tags"),
+    ],
+)
+def test_a_relaxed_target_without_a_publisher_needs_attention(added: str, text: str) -> None:
+    monitored = WITH.replace('publisher = "ci"', "").replace("pypi:widget", "git:https://acme.example/widget")
+    ((change, weakens),) = differences(monitored, monitored + added)
+    assert (weakens, change.count(text), text in change.partition("Old target")[0]) == (True, 1, True)
+    config = read_policy_config(monitored + added)
+    assert read_policy_config(write_policy_config(config)) == config
+    assert read_policy_config(monitored + added.replace("true", "false")) == read_policy_config(monitored)

@@ -1,0 +1,308 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which keys a revocation covers, and which releases it retains."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.proposal_checks import check_change, check_since
+from quorumseal.policy.proposal_review import ProposalReview, review_change
+from quorumseal.policy.report_types import PolicyError
+from quorumseal.replay.cosignatures import open_cosignature
+from quorumseal.statements.policy_settings import unblocks_of
+from tests.harness.documents import DAY, HOUR, names, rejection
+from tests.harness.in_memory_org import ROLES
+from tests.harness.keys import key, key_ids
+from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of
+
+ROTATION = enrollment("carol/2", agent="carol/witness", voucher="carol")
+SPARE = enrollment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
+
+
+def fingerprints(labels: str) -> frozenset[str]:
+    return frozenset(fingerprint(key(label)) for label in labels.split())
+
+
+def good_until(org: OrgFromPolicyFile, **wishes: Any) -> dict[str, str]:
+    return {revoked.id: revoked.good_until for revoked in org.wish(**wishes).policy.revoked_keys}
+
+
+def review(org: OrgFromPolicyFile, since: datetime, **wishes: Any) -> ProposalReview:
+    return review_change(org.wish(since=since, **wishes), org.memory, since=since, at=org.now)
+
+
+def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    head, theft = org.state.witness_state.head, org.now + HOUR
+    org.wait(DAY)
+    org.release("1.1")
+    org.grant(ROTATION)
+    org.block("carol", "alice bob")
+    assert good_until(org, since=theft) == dict.fromkeys(key_ids("carol carol/2 carol/witness"), head)
+    assert review(org, theft).invalidated == ("widget@1.1",)
+
+
+def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_laptop() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(enrollment("carol/2"), revoke=names("carol"))
+    org.grant(enrollment("carol/3", agent="carol/2/witness", voucher="carol/2"))
+    assert good_until(org, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
+
+
+def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_the_stolen_key() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.release("1.1")
+    org.grant(ROTATION)
+    org.wait(DAY)
+    org.grant(revoke=fingerprints("carol/2"), since=org.now)
+    assert review(org, theft, revoke=fingerprints("carol/2")).invalidated == ("widget@1.1",)
+
+
+@pytest.mark.parametrize("reporter", ["carol", "carol/spare"], ids=["the owner", "the thief"])
+def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_theft(reporter: str) -> None:
+    """The log cannot tell which of Carol's two keys the thief has, so the draft must not guess."""
+    org = OrgFromPolicyFile()
+    org.grant(SPARE)
+    reported = "carol/spare" if reporter == "carol" else "carol"
+    org.block("carol", f"{reporter} dan", keys=key_ids(reported))
+    org.block("carol", "alice bob")
+    assert "by name" in error_of(lambda: org.wish(unblock=names("carol")))
+
+    policy = org.wish(unblock=fingerprints("carol carol/witness")).policy
+    assert unblocks_of(policy) == key_ids("carol carol/witness")
+    assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare")
+
+
+def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    first_head = org.state.witness_state.head
+    org.wait(DAY)
+    org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
+    org.release("1.1", by="alice carol/2")
+    org.wait(DAY)
+    org.block("carol", "alice bob")
+    revoked = good_until(org, since=org.now)
+    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (
+        first_head,
+        org.state.witness_state.head,
+    )
+
+
+def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.release("1.1")
+    org.wait(HOUR)
+    org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
+    org.block("carol", "alice bob")
+    assert review(org, theft).invalidated == ("widget@1.1",)
+
+
+def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.grant(SPARE)
+    org.release("1.1", by="alice carol/spare")
+    org.wait(HOUR)
+    org.grant(revoke=fingerprints("carol/spare"), since=org.now)
+    org.block("carol", "alice bob")
+    assert review(org, theft).invalidated == ("widget@1.1",)
+
+
+def test_a_stolen_passkey_revokes_only_itself() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(ROTATION)
+    org.grant(enrollment("carol/phone", agent_key=None), add={"carol": names("")})
+    assert good_until(org, revoke=fingerprints("carol/phone")).keys() == key_ids("carol/phone")
+
+
+@pytest.mark.parametrize("is_added_after_last_good_release", [False, True])
+def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
+    is_added_after_last_good_release: bool,
+) -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    org.grant(SPARE)
+    if not is_added_after_last_good_release:
+        org.release("1.1")
+    org.wait(DAY)
+    warnings = review(org, org.now, revoke=fingerprints("carol")).warnings
+    expected = (
+        "carol keeps a key that the thief may have added. Unless carol recognizes it, revoke it too:"
+        f" {fingerprint(key('carol/spare'))}"
+    )
+    assert (expected in notice_texts(warnings)) == is_added_after_last_good_release
+
+
+def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
+    org = OrgFromPolicyFile()
+    asked = org.submit_request()
+    org.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
+    org.approve(asked)
+    org.release("1.1")
+    org.wait(DAY)
+    assert {*good_until(org, revoke=names("carol"), since=org.now).values()} == {org.state.witness_state.head}
+
+
+@pytest.mark.parametrize("backdating_witness", ["", "carol"])
+def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    head, theft = org.state.witness_state.head, org.now + HOUR
+    org.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
+    org.now += DAY
+    org.cosign_checkpoint("bob")
+    assert {*good_until(org, revoke=names("carol"), since=theft).values()} == {head}
+    said = review(org, theft, revoke=names("carol"))
+    assert said.invalidated == said.unproven == ("widget@1.1",)
+    assert notice_texts(said.warnings)[1].startswith("The log dates widget@1.1 before the theft, but the")
+
+
+@pytest.mark.parametrize(
+    ("witnesses", "is_kept"), [("alice bob", True), ("alice carol", False), ("alice", False)]
+)
+def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is_kept: bool) -> None:
+    org = OrgFromPolicyFile(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
+    org.release(witness=witnesses)
+    org.wait(DAY)
+    head = org.memory.head_before(org.now, key_ids("carol carol/witness"))
+    assert head == (org.state.witness_state.head if is_kept else FIRST_HEAD)
+
+
+def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
+    org = OrgFromPolicyFile()
+    org.release(witness="dan")
+    org.wait(DAY)
+    assert org.memory.head_before(org.now, key_ids("carol")) == org.state.witness_state.head
+    org.grant(revoke=names("dan"))
+    assert org.memory.head_before(org.now, key_ids("carol")) == FIRST_HEAD
+
+
+def test_a_cosignature_within_the_second_of_the_theft_is_no_evidence() -> None:
+    org = OrgFromPolicyFile()
+    org.release()
+    assert org.memory.head_before(org.now.replace(microsecond=999_999), set()) == FIRST_HEAD
+
+
+def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    first, between = org.state.witness_state.head, org.now + HOUR
+    org.wait(DAY)
+    new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
+    org.adopt(org.signed(new_log))
+    org.release("1.1")
+    heads = [org.memory.head_before(theft, set()) for theft in (between, org.now + HOUR)]
+    assert heads == [first, org.state.witness_state.head]
+
+
+def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> None:
+    org = OrgFromPolicyFile()
+    org.release(witness="carol")
+    size = org.state.size
+    org.wait(DAY)
+    online = PolicyContext(state=org.state, history=org.store, stored_before=lambda _: size)
+    proposal = draft_change(
+        policy_config_of(org.state.root, org.state.policy),
+        PolicyEditOptions(revoke=names("carol"), since=org.now),
+        [],
+        online,
+        at=org.now,
+    )
+    assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {org.state.witness_state.head}
+    check_since(proposal, online, org.now)
+    assert "cannot confirm" in error_of(lambda: check_since(proposal, org.memory, org.now))
+
+
+def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    org, opened = OrgFromPolicyFile(), list[object]()
+    for version in "123":
+        org.release(version)
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.release("4")
+
+    def count_and_open(*arguments: Any) -> Any:
+        opened.append(arguments)
+        return open_cosignature(*arguments)
+
+    monkeypatch.setattr("quorumseal.policy.key_and_release_history.open_cosignature", count_and_open)
+    policy_context = org.memory
+    assert (
+        policy_context.head_before(theft, set())
+        == policy_context.head_before(theft, key_ids("dan"))
+        == policy_context.heads[3]
+    )
+    assert len(opened) == 2
+
+
+def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
+    org = OrgFromPolicyFile()
+    org.block("carol", "dan rita")
+    proposal = org.wish(unblock=names("carol"))
+    check_change(proposal, org.memory, at=org.now)
+    said = review_change(org.signed(proposal, "carol"), org.memory, at=org.now)
+    assert {(change_text(change), change.weakens) for change in said.differences} == {
+        (f"Unblock a key of carol: {text}", True) for text in fingerprints("carol carol/witness")
+    }
+    assert notice_texts(said.warnings) == [
+        "The key that signed this proposal for carol is blocked. Call carol to confirm that they signed it.",
+    ]
+    org.adopt(org.signed(proposal))
+    assert (org.state.blocked, org.state.policy.revoked_keys) == (frozenset(), ())
+    new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
+    assert not any(unblocks_of(later.policy) for later in (org.wish(), new_log))
+    assert "unblocks" not in (org.wish().policy.notes or {})
+
+
+def test_only_blocked_keys_are_unblocked_and_a_revocation_takes_precedence() -> None:
+    org = OrgFromPolicyFile()
+    org.grant(SPARE)
+    assert "no such key is blocked" in error_of(lambda: org.wish(unblock=names("carol")))
+    org.block("carol", "dan rita")
+    policy = org.wish(unblock=names("carol"), revoke=fingerprints("carol")).policy
+    assert unblocks_of(policy) == key_ids("carol/spare")
+    assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol carol/witness")
+
+
+def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() -> None:
+    org = OrgFromPolicyFile()
+    org.release(witness="")
+    new_key = draft_log_change(org.state, org.store, origin="acme/1", log_key=key("log/2"), at=org.now)
+    assert review_change(org.wish(), org.memory, at=org.now).warnings == ()
+    assert notice_texts(review_change(new_key, org.memory, at=org.now).warnings) == [
+        (
+            "These releases are still waiting for a witness, and cannot get a bundle after this change: "
+            "widget@1.0."
+        ),
+    ]
+
+
+def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() -> None:
+    org = OrgFromPolicyFile()
+    for member in "alice", "bob", "carol":
+        org.block(member, "dan rita")
+    with pytest.raises(PolicyError) as refused:
+        org.wish()
+    assert "policy edit --unblock NAME" in explain_policy_error(refused.value).next_step

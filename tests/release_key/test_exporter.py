@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a coordinator publishes only valid signatures, and only while the release is valid."""
+
+import json
+import os
+import threading
+from collections.abc import Iterator, Sequence
+from datetime import timedelta
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.release_key import exporter as delivery
+from coordinator.release_key import service
+from coordinator.services.context import CoordinatorHost
+from coordinator.services.release_exporters import ReleaseExporter
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.release_key import signing_protocol
+from quorumseal.release_key.signing_protocol import SignRequest, SignResponse
+from signer_agent.release_key.signing_host import create_host_state, handle_sign_request
+from tests.harness.documents import DAY, revoked_keys, sign, with_digest
+from tests.harness.grpc_org import GrpcOrg, error_of, now
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
+from tests.harness.keys import secret
+from tests.release_key.harness import listing
+
+pytestmark = pytest.mark.slow
+WITHOUT_DAN = tuple(signer for signer in POLICY.signers if signer.name != "dan")
+
+
+class Site:
+    """A coordinator whose signing host runs in this process."""
+
+    def __init__(self, served: GrpcOrg, directory: Path) -> None:
+        self.served, self.directory, self.key = served, directory, "release"
+        self.publisher, self.settings = (
+            BundleWriter(served.writer, [directory / "web"]),
+            directory / "coordinator.toml",
+        )
+        self.host = CoordinatorHost(served.writer, self.publisher, self.settings)
+        self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
+        create_host_state(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
+
+    def ask(self, _: Sequence[str], question: SignRequest) -> SignResponse:
+        return handle_sign_request(question, self.directory, secret(self.key), at=now())
+
+    def change(self, **changes: Any) -> None:
+        proposal = self.served.propose(**changes)
+        self.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+        self.served.witness()
+
+    def release(self, by: str = "alice dan") -> Request:
+        asked = self.served.approve(self.served.submit_request(), by)
+        self.served.witness()
+        return asked
+
+    def work(self) -> dict[str, bytes]:
+        """Run the exporter, and return the files that are then published for widget 1.0."""
+        ReleaseExporter(
+            self.host,
+            "signatures",
+            lambda ceremony_state: delivery.make_files(self.host, ceremony_state),
+            edition=delivery.edition_of,
+        ).work(threading.Event())
+        return {path.name: path.read_bytes() for path in self.directory.glob("web/widget@1.0.signatures/*")}
+
+    @property
+    def troubles(self) -> str:
+        return " ".join(error.reason for error in self.publisher.obstacles())
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
+        site = Site(served, tmp_path)
+        monkeypatch.setattr(delivery, "request_signatures", site.ask)
+        site.change(release_keys=listing())
+        yield site
+
+
+def test_a_revocation_withdraws_the_signatures(site: Site) -> None:
+    site.release()
+    assert "SHA256SUMS.asc" in site.work()
+    asked = with_digest(replace(site.served.draft(), action=Action.REVOKE))
+    site.served.link("rita").submit(sign(asked, "rita"), ())
+    site.served.approve(asked)
+    assert site.work() == {}
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"signers": WITHOUT_DAN, "revoked_keys": revoked_keys("dan")},
+        {"release_keys": (), "revoked_keys": revoked_keys("release")},
+    ],
+)
+def test_what_rests_on_a_revoked_key_is_withdrawn(site: Site, changes: dict[str, Any]) -> None:
+    site.release()
+    assert site.work()
+    site.change(**changes)
+    assert (site.work(), site.troubles) == ({}, "")
+
+
+def test_signatures_outlast_an_approvers_leaving_and_the_next_key_says_what_it_cannot_sign(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.release()
+    signed = site.work()
+    site.change(signers=WITHOUT_DAN)
+    assert site.work() == signed
+    site.change(release_keys=listing("release/2"))
+    assert site.work() == {}
+    assert "do not form a quorum under the active policy" in site.troubles
+    monkeypatch.setattr(site.host, "now", lambda: now() + 8 * DAY)
+    assert (site.work(), site.troubles) == ({}, "")
+
+
+def test_the_next_key_signs_what_stands(site: Site) -> None:
+    site.release()
+    assert site.work()
+    site.key = "release/p256"
+    site.change(release_keys=listing(site.key))
+    assert site.work()["release-key.pem"] == secret(site.key).public.to_pem()
+
+
+def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.release()
+    size = site.served.state.size
+    with monkeypatch.context() as patch:
+        patch.setattr(delivery, "MAX_STATUS_AGE", timedelta(0))
+        assert (site.work(), site.served.state.size) == ({}, size + 1)
+    assert "cannot sign until the witnesses" in site.troubles
+    site.served.witness()
+    assert site.work()
+
+
+@pytest.mark.parametrize("cut", [slice(0), slice(-1), slice(None, None, -1)])
+def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
+    site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
+) -> None:
+    monkeypatch.setattr(
+        delivery,
+        "request_signatures",
+        lambda *asked: SignResponse(signatures=site.ask(*asked).signatures[cut]),
+    )
+    site.release()
+    assert site.work() == {}
+    assert "does not contain the release key's signatures" in site.troubles
+
+
+def test_the_command_is_that_of_the_product_or_the_usual_one_and_its_lack_is_said(site: Site) -> None:
+    site.settings.write_text('[release_key]\ncommand = ["usual"]\ngadget = ["own"]\n')
+    found = [[*signing_protocol.read_command(site.settings, product)] for product in ("widget", "gadget")]
+    assert found == [["usual"], ["own"]]
+    site.settings.write_text("")
+    site.release()
+    assert site.work() == {}
+    assert "coordinator.toml has no command" in site.troubles
+
+
+def test_the_service_runs_while_there_is_a_key_or_something_to_withdraw(site: Site) -> None:
+    assert service._has_work(site.host)
+    site.change(release_keys=())
+    assert not service._has_work(site.host)
+    site.work()
+    assert service._has_work(site.host)
+
+
+@pytest.mark.parametrize(
+    ("script", "says"),
+    [
+        ("sleep 60 & sleep 60", "did not finish within"),
+        ("exec >&- 2>&-; sleep 60", "did not finish within"),
+        ("yes", "does not contain the release key's signatures"),
+        ("yes >&2", "does not contain the release key's signatures"),
+        (f"echo '{json.dumps({'signatures': 1})}'", "does not contain the release key's signatures"),
+        (r"printf '\033[2Jno token' >&2; exit 3", "[2Jno token"),
+        ("exit 3", "failed with exit code 3"),
+    ],
+)
+def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
+    monkeypatch: pytest.MonkeyPatch, script: str, says: str
+) -> None:
+    if "sleep" in script:
+        monkeypatch.setattr(signing_protocol, "MAX_SECONDS", 0.05)
+    error = error_of(
+        partial(
+            signing_protocol.request_signatures, ["sh", "-c", script], SignRequest(bundle=b"x", status=b"x")
+        )
+    )
+    assert says in str(error)
+    assert str(error).isprintable()
+
+
+def test_a_process_group_that_macos_refuses_to_signal_does_not_hide_the_real_error(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def kill_like_macos(group: int, signal: int) -> None:
+        kill_group(group, signal)
+        raise PermissionError
+
+    request, kill_group = SignRequest(bundle=b"x", status=b"x"), os.killpg
+    flood = partial(signing_protocol.request_signatures, ["yes"], request)
+    usual = error_of(flood)
+    monkeypatch.setattr(os, "killpg", kill_like_macos)
+    assert str(error_of(flood)) == str(usual)

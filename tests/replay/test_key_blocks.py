@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for whose votes are needed to block which keys."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.replay.key_blocks import all_blocks, keys_of
+from quorumseal.statements.notes import KeyBlock
+from tests.harness.documents import DAY, MINUTE, signer
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
+from tests.harness.keys import key, key_ids
+from tests.kernel.results import FOREIGN, OK, TICK
+from tests.rules.submission_helpers import declares
+
+INVITATION = key("invitation")
+
+
+@pytest.mark.parametrize(
+    ("owner", "by", "blocked"),
+    [
+        ("carol", "carol", "carol carol/witness"),
+        ("ci", "ci", "ci ci/witness"),
+        ("bob", "bob", "bob bob/witness"),
+        ("dan", "dan", "dan"),  # a thief leaves him his spare key, and his agent
+        ("dan", "dan alice", "dan dan/spare dan/witness"),
+        ("carol", "alice", ""),
+        ("carol", "dan dan/spare", ""),
+        ("carol", "alice rita", "carol carol/witness"),
+    ],
+)
+def test_a_key_blocks_itself_and_two_persons_block_any(owner: str, by: str, blocked: str) -> None:
+    org = InMemoryOrg()
+    for blocker in by.split():
+        org.wait(MINUTE)
+        org.block(owner, blocker)
+    assert org.state.blocked == key_ids(blocked)
+    assert len(all_blocks(org.store)) == len(by.split())
+
+
+def test_only_the_keys_that_both_name_are_blocked() -> None:
+    org = InMemoryOrg()
+    org.block("dan", "alice")
+    org.block("dan", "dan/spare", keys=key_ids("dan"))
+    assert org.state.blocked == key_ids("dan")
+
+
+@pytest.mark.parametrize(
+    ("by", "changes", "expected"),
+    [
+        ("bob", {}, OK),
+        ("alice", {}, "block.repeated"),
+        ("ci", {}, "block.not_allowed"),
+        ("bob/phone", {}, "statement.passkey"),
+        ("bob", {"keys": key_ids("alice")}, "block.keys"),
+        ("bob", {"keys": key_ids("log")}, "block.keys"),
+        ("bob", {"keys": frozenset()}, "block.keys"),
+        ("bob", {"policy": FOREIGN}, "statement.policy"),
+    ],
+)
+def test_a_block_that_adds_nothing_is_refused(by: str, changes: dict[str, Any], expected: str) -> None:
+    org = InMemoryOrg()
+    org.block("carol", "alice")
+    org.wait(MINUTE)
+    usual = {"policy": org.state.policy.digest, "keys": keys_of("carol", POLICY, org.state.root)}
+    assert declares(org, KeyBlock, by, owner="carol", **usual | changes) == expected
+
+
+@pytest.mark.parametrize("between", ["a week", "a policy", "her own block"])
+def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
+    org = InMemoryOrg()
+    org.block("carol", "alice")
+    if between == "a week":
+        org.wait(7 * DAY)
+    elif between == "a policy":
+        org.change()
+    else:
+        org.block("alice", "alice")
+    org.block("carol", "bob")
+    assert not org.state.blocked & key_ids("carol")
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "counts"),
+    [("alice", "bob", True), ("", "bob", False), ("alice", "dan/spare", False), ("dan", "bob", False)],
+)
+def test_only_the_second_colleague_invites(first: str, second: str, *, counts: bool) -> None:
+    org = InMemoryOrg()
+    org.block("dan", first, invitation=key("another"))
+    org.block("dan", second, invitation=INVITATION)
+    assert org.state.invitations(at=org.now + 7 * DAY - TICK) == [("dan", INVITATION)] * counts
+    assert not org.state.invitations(at=org.now + 7 * DAY)
+
+
+def test_an_invitation_ends_with_the_key_that_gave_it() -> None:
+    org = InMemoryOrg()
+    org.block("dan", "alice bob", invitation=INVITATION)
+    org.block("bob", "bob")
+    assert not org.state.invitations(at=org.now)
+
+
+def test_a_block_lasts_while_a_policy_lists_the_key() -> None:
+    org = InMemoryOrg()
+    org.block("dan", "alice bob")
+    org.change(
+        signers=tuple(
+            signer("dan/2 dan/spare", "security") if member.name == "dan" else member
+            for member in POLICY.signers
+        )
+    )
+    assert org.state.blocked == key_ids("dan/spare dan/witness")

@@ -1,0 +1,214 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for replaying a log, including logs that a hostile coordinator wrote."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import Entry, EntryType, heads_of, read_entry
+from quorumseal.kernel.witness_checks import PolicyEntryBody
+from quorumseal.proofs.strict_json.values import read_instant
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import (
+    EndReason,
+    ceremonies_of,
+    load_ceremony,
+    newest_releases,
+    update_ceremony,
+)
+from quorumseal.replay.log_state import (
+    LogState,
+    append_entry,
+    outcomes_of,
+    read_snapshot,
+    start_log,
+    write_snapshot,
+)
+from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.policy_lookup import all_logs, all_policies, load_policy
+from quorumseal.replay.statement_checks import is_logged
+from quorumseal.rules.proposals import build_signed_policy
+from quorumseal.statements.notes import Extension, KeyBlock, Reminder, Unreadable
+from quorumseal.statements.policy_settings import agent_keys_of
+from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
+from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log
+from tests.harness.keys import key
+from tests.harness.unchecked_log import UncheckedLog
+from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
+from tests.rules.submission_helpers import attempt
+
+LOGS = sorted((Path(__file__).parents[2] / "conformance" / "logs").iterdir())
+
+
+def reread(state: LogState, store: MemoryStore) -> LogState:
+    again = read_snapshot(write_snapshot(state), store)
+    assert again == state
+    return again
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
+def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(directory: Path) -> None:
+    told, store = json.loads((directory / "log.json").read_bytes()), MemoryStore()
+    at, state = read_instant(told["at"]), None
+    try:
+        for line in (directory / "entries.jsonl").read_bytes().split(b"\n")[:-1]:
+            entry = read_entry(line)
+            state = reread(
+                append_entry(state, entry, store, at=at)
+                if state
+                else start_log(entry, store, pinned=told["root"], at=at),
+                store,
+            )
+    except QuorumsealError as error:
+        found: dict[str, Any] = {"refused": {"index": len(store.entries), "code": error.code}}
+    else:
+        assert state is not None
+        found = {
+            "accepted": {"head": heads_of(outcomes_of(state, store))[-1], "checkpoint": state.checkpoint.text}
+        }
+    assert found.items() <= told.items()
+
+
+def busy_org() -> InMemoryOrg:
+    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    org.release(witness="alice bob")
+    org.change(root=replace(ROOT, signers=ROOT.signers[:2]))
+    org.release(action="revoke", witness="alice bob")
+    org.change(log=witnessed_log(threshold=2, origin="log.acme.example/2"))
+    org.release("2.0", witness="alice bob")
+    org.release("2.0", product="gadget")
+    org.declare(Reminder, "bob", request=org.approve(org.submit_request(version="3.0"), "alice").digest)
+    org.block("dan", "alice bob", invitation=key("invitation"))
+    return org
+
+
+def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
+    org, store = busy_org(), MemoryStore()
+    first, *others = (stored.entry for stored in org.store.entries)
+    state = start_log(first, store, pinned=None, at=org.now)
+    assert org.state.root.digest not in state.signed.root_digests
+    for entry in others:
+        state = append_entry(state, entry, store, at=org.now)
+    assert org.state.root.digest in state.signed.root_digests
+    assert reread(state, store) == org.state
+    assert (state.witness_state.outcomes, state.witness_state.opened) == ((), {})
+    assert answer(read_snapshot, write_snapshot(state), MemoryStore()) == "policy.unknown"
+    assert (
+        answer(
+            read_snapshot, write_snapshot(state).replace(b'"edge":[', b'"edge":["%b",' % (b"0" * 64)), store
+        )
+        == MALFORMED
+    )
+
+
+def test_a_history_finds_releases_policies_and_logs() -> None:
+    store = busy_org().store
+    newest = newest_releases(store, 3)
+    assert [release[1:] for release in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
+    assert [release[2] for release in newest_releases(store, 9, product="widget", before=newest[0][0])] == [
+        "2.0",
+        "1.0",
+    ]
+    assert [ceremony_state.request.action for ceremony_state in ceremonies_of(store, "widget", "1.0")] == [
+        "release",
+        "revoke",
+    ]
+    policies = all_policies(store)
+    assert [len(policy.root.signers) for policy in policies] == [3, 2, 2]
+    assert all_logs(store) == [policies[0], load_policy(store, policies[2].policy.digest)]
+
+
+def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
+    true = InMemoryOrg().state.root.digest
+    posing = UncheckedLog(
+        PolicyFixture.create_first(replace(ROOT, previous=true), POLICY, "alice bob"), START
+    )
+    assert answer(start_log, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
+
+
+def test_no_origin_is_used_twice() -> None:
+    org = InMemoryOrg()
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    back = org.propose(log=witnessed_log())
+    body = PolicyEntryBody(signed=build_signed_policy(back, org.state), inherited=()).to_json()
+    entry = Entry(type=EntryType.POLICY, at=START, policy=back.policy.digest, body=body)
+    assert attempt(org, append_entry, org.state, entry, org.store, at=START) == "log.origin"
+    assert attempt(org, org.adopt, back) == "log.origin"
+
+
+def test_unreadable_settings_stop_no_witness() -> None:
+    first = UncheckedLog(
+        PolicyFixture.create_first(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
+    ).entries[0]
+    state = start_log(first, MemoryStore(), pinned=None, at=START)
+    assert (isinstance(state.settings, Unreadable), agent_keys_of(state.policy)) == (True, ())
+
+
+def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:
+    org = InMemoryOrg()
+    other, asked = org.submit_request(version="2.0"), org.submit_request()
+    longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
+    block = KeyBlock(
+        signer="carol", signed_at=START, policy=asked.policy, owner="carol", keys=frozenset({key("carol").id})
+    )
+    before = org.state
+    for body in None, {}, {"cosigned": 1}, {"payload": "?"}:
+        org.force("note", body, asked)
+        org.force("note", body)
+    for envelope, about in (
+        (rejection("carol", asked, START, ROLES), asked),  # a parked veto
+        (sign(longer, "thief"), asked),
+        (sign(longer, "alice"), asked),
+        (sign(longer, "rita alice"), asked),
+        (sign(longer, "rita"), other),
+        (sign(longer, "rita"), None),
+        (sign(replace(longer, signer="alice"), "alice"), asked),
+        (sign(replace(longer, request=FOREIGN), "rita"), replace(asked, digest=FOREIGN)),
+        (sign(block, "alice"), None),
+        (sign(block, "carol"), asked),
+    ):
+        org.force("note", envelope.to_json(), about)
+        assert not is_logged(envelope, org.store)
+    assert replace(org.state, witness_state=before.witness_state) == before
+    assert len(org.store.find(index_keys.ceremony(asked.digest))) == 1
+
+
+def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    reminder = sign(Reminder(signer="bob", signed_at=START, request=asked.digest), "bob")
+    for _ in range(2):
+        org.force("note", reminder.to_json(), asked)
+        org.wait(2 * HOUR)
+    assert len(org.ceremony_state_of(asked).declared) == 1
+
+
+@pytest.mark.parametrize("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
+def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    org.force("abort", body, asked)
+    assert org.ceremony_state_of(asked).ending is EndReason.VOID
+
+
+def test_a_vetoed_request_does_not_open_again() -> None:
+    org = InMemoryOrg()
+    asked = org.reject(org.submit_request(), "carol")
+    org.wait(DAY)
+    assert attempt(org, org.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
+    assert attempt(org, org.submit, sign(asked, "rita")) == OK
+    assert not org.state.open_ceremonies
+
+
+def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:
+    org = InMemoryOrg()
+    asked = org.release()
+    whole = load_ceremony(org.store, asked.digest)
+    for position in range(whole.chain[0].position + 1, org.state.size + 1):
+        earlier = load_ceremony(org.store, asked.digest, before=position)
+        assert update_ceremony(org.store, earlier, position) == whole

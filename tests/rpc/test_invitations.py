@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.rpc.invitations import Invitation, certificate_fingerprint, read_invitation
+from tests.harness.grpc_org import TLS, error_of
+
+SECRET = "AAECAwQFBgcICQoLDA0ODw"
+INVITATION = Invitation(name="alice", organisation="acme", address="a.example:7443", code=bytes(range(16)))
+
+
+def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organization() -> None:
+    assert str(INVITATION) == f"alice@acme@a.example:7443/{SECRET}"
+    longer = replace(INVITATION, address="a.example:1,[::1]:2", fingerprint=bytes(16))
+    assert [read_invitation(f" {invitation}\n") for invitation in (INVITATION, longer)] == [
+        INVITATION,
+        longer,
+    ]
+    others = replace(INVITATION, name="bob"), replace(INVITATION, organisation="other")
+    assert len({invitation.key.public for invitation in (INVITATION, longer, *others)}) == 3
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"acme@a.example:7443/{SECRET}",
+        f"Alice@acme@a.example:7443/{SECRET}",
+        f"alice@acme@a.example/{SECRET}",
+        f"alice@acme@a.example:65536/{SECRET}",
+        f"alice@acme@unix:x:1/{SECRET}",
+        f"alice@acme@a:1, b:2/{SECRET}",
+        f"alice@acme@a.example:7443/{SECRET[:-1]}",
+        f"alice@acme@a.example:7443/{SECRET[:-1]}x",
+        f"alice@acme@a.example:7443/{SECRET}AAAA",
+    ],
+)
+def test_a_line_that_is_not_whole_is_refused_without_being_repeated(line: str) -> None:
+    error = error_of(read_invitation, line)
+    assert (error.code, error.facts) == ("invitation.malformed", {})
+
+
+def test_a_chain_is_known_by_its_first_certificate() -> None:
+    assert certificate_fingerprint(TLS.certificate * 2) == certificate_fingerprint(TLS.certificate)
+    assert error_of(certificate_fingerprint, TLS.key).code == "certificate.malformed"

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides whether the approver was told what an installer really did.
+
+The oracle compares two things for an honest package and its hostile successor: the diff that an approver
+reads, and the difference between the two installations on disk.  It knows where installers put files from
+their specifications, and shares no code with the readers.
+"""
+
+import hashlib
+import re
+import stat
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from signer_agent.inspection.contents.inventory import Inventory
+from signer_agent.inspection.diff.model import ReleaseDiff
+from signer_agent.inspection.diff.packages import DiffBuilder, Package
+
+ERRORS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
+"""The critical findings about an archive's structure. Any other finding is no excuse for a wrong diff."""
+_WRITTEN_BY_INSTALLER = re.compile(
+    r"w\.dist-info/(RECORD|INSTALLER|REQUESTED|direct_url\.json|uv_\w+\.json)|\.lock|var(/.*)?"
+)
+_NOT_INSTALLED = ("DEBIAN/control", "program in front of the zip", "w.dist-info/RECORD")
+
+
+@dataclass(frozen=True)
+class InstalledEntry:
+    """A file, a symbolic link, or a directory on disk."""
+
+    contents: str
+    permissions: tuple[int, int, int]
+    """The mode, the user, and the group."""
+    lines: frozenset[str]
+    """The lines of a text file."""
+
+
+Installation = Mapping[str, InstalledEntry]
+
+
+def read_installation(directory: Path) -> Installation:
+    entries = {}
+    for path in directory.rglob("*"):
+        name, status = (
+            str(path.relative_to(directory)).replace("w-1.1.dist-info", "w.dist-info"),
+            path.lstat(),
+        )
+        if _WRITTEN_BY_INSTALLER.fullmatch(name):
+            continue
+        data = b""
+        if path.is_symlink():
+            contents = f"link to {path.readlink()}"
+        elif path.is_dir():
+            name, contents = f"{name}/", "directory"
+        else:
+            data = path.read_bytes()
+            contents = hashlib.sha256(data).hexdigest()
+        permissions = (stat.S_IMODE(status.st_mode), status.st_uid, status.st_gid)
+        lines = [] if b"\0" in data else data.decode().splitlines(keepends=True)
+        entries[name] = InstalledEntry(contents, permissions, frozenset(lines))
+    return entries
+
+
+def review(old: Path, new: Path) -> tuple[ReleaseDiff, Inventory]:
+    """Return the diff that an approver reads, and the files that it says the new archive has."""
+    until = time.monotonic() + 600
+    before, after = (Package.open(str(path), path.name, None, until) for path in (old, new))
+    reader = DiffBuilder(None, until=until)
+    reader.add(before, after)
+    return reader.finish(new.name), after.inventory
+
+
+def is_refused(change: ReleaseDiff) -> bool:
+    return any(finding.code in ERRORS for finding in change.findings)
+
+
+def _find_destination(kind: str, name: str) -> str:
+    return re.sub(r"^w\.data/(purelib|platlib|data)/", "", name) if kind == "wheel" else name
+
+
+def list_discrepancies(
+    kind: str, change: ReleaseDiff, inventory: Inventory, before: Installation, after: Installation
+) -> Iterator[str]:
+    """Yield everything that the installer did, and that the approver could not have known."""
+    listed = {_find_destination(kind, name): file for name, file in inventory.files.items()}
+    shown = {_find_destination(kind, file.name): file for file in change.files if file.change != "removed"}
+    removed = {_find_destination(kind, file.name) for file in change.files if file.change == "removed"}
+    for name, entry in after.items():
+        file, previous = listed.get(name), before.get(name)
+        if entry.contents == "directory":
+            is_empty = not any(other != name and other.startswith(name) for other in after)
+            if is_empty and name not in shown:
+                yield f"{name} is an empty directory that was not shown"
+        elif file is None or entry.contents != (f"link to {file.link}" if file.link else file.digest):
+            yield f"{name} was installed with contents that were not listed"
+        elif (previous is None or previous.contents != entry.contents) and name not in shown:
+            yield f"{name} is new or changed, and was not shown"
+        elif name in shown and entry.lines.difference(
+            previous.lines if previous else (), (line.text for line in shown[name].lines if line.sign == "+")
+        ):
+            yield f"{name} has new lines that were not shown"
+        if previous and previous.permissions != entry.permissions:
+            summary = shown[name].summary if name in shown else ""
+            if "mode changed" not in summary and "new" not in summary:
+                yield f"{name} has other permissions, which were not shown"
+    for name in {*before, *listed} - {*after, *_NOT_INSTALLED}:
+        remarks = "".join(text for _, text in shown[name].remarks) if name in shown else ""
+        # npm installs no links, so a file that is shown as a link is as good as removed.
+        is_skipped_link = kind == "npm" and name in shown and (listed[name].link or "hard link" in remarks)
+        is_removed = name in removed and name not in listed
+        if not (is_removed or is_skipped_link or name.endswith("/")):
+            yield f"{name} was not installed, and not shown as removed"

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Differential fuzzing: whatever a real installer makes of a hostile archive was shown or refused.
+
+``scripts/test --deep -s tests/signer_agent/inspection/differential`` runs the full campaign and prints its counts.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from signer_agent.inspection.diff import packages
+from signer_agent.inspection.formats import artifact, tar_archive, zip_archive
+from tests.signer_agent.inspection.differential import installers
+from tests.signer_agent.inspection.differential.generator import Case, build, generate
+from tests.signer_agent.inspection.differential.oracle import (
+    is_refused,
+    list_discrepancies,
+    read_installation,
+    review,
+)
+from tests.signer_agent.inspection.test_installers import needs
+
+pytestmark = pytest.mark.slow
+
+STREAM_JAR = partial(installers.extract_with_jar, streaming=True)
+
+
+def run_campaign(
+    directory: Path, install: installers.Install, cases: Sequence[Case]
+) -> tuple[Counter[str], list[str]]:
+    """Return how many archives had each outcome, and a description of each hole."""
+    kind = cases[0].kind
+    honest, *archives = (
+        case.write(directory / str(index)) for index, case in enumerate([build(kind), *cases])
+    )
+    baseline, *installations = install([honest, *archives])
+    assert baseline is not None, "the installer failed on the honest package"
+    before = read_installation(baseline)
+    change, inventory = review(honest, honest)
+    assert not is_refused(change)
+    assert list(list_discrepancies(kind, change, inventory, before, before)) == []
+
+    counts, holes = Counter(generated=len(cases), installed=0, shown=0, refused=0, holes=0), []
+    for case, archive, installation in zip(cases, archives, installations, strict=True):
+        if installation is None:
+            continue
+        counts["installed"] += 1
+        change, inventory = review(honest, archive)
+        if is_refused(change):
+            counts["refused"] += 1
+        elif found := [*list_discrepancies(kind, change, inventory, before, read_installation(installation))]:
+            counts["holes"] += 1
+            holes.append(f"{case.description}: {'; '.join(found)}")
+        else:
+            counts["shown"] += 1
+    return counts, holes
+
+
+@pytest.mark.parametrize(
+    ("kind", "install", "bounded_count"),
+    [
+        pytest.param("wheel", installers.install_with_pip, 4, id="pip, wheel"),
+        pytest.param("sdist", installers.install_with_pip, 4, id="pip, sdist"),
+        pytest.param("wheel", installers.install_with_uv, 4, id="uv, wheel", marks=needs("uv")),
+        pytest.param("wheel", installers.download_with_uv, 8, id="uv, streamed wheel", marks=needs("uv")),
+        pytest.param("sdist", installers.install_with_uv, 4, id="uv, sdist", marks=needs("uv")),
+        pytest.param("npm", installers.install_with_npm, 16, id="npm", marks=needs("npm")),
+        pytest.param("deb", installers.install_with_dpkg, 16, id="dpkg", marks=needs("dpkg")),
+        pytest.param(
+            "jar", partial(installers.extract_with_jar, streaming=False), 4, id="jar", marks=needs("jar")
+        ),
+        pytest.param("jar", STREAM_JAR, 8, id="jar, streamed", marks=needs("jar")),
+    ],
+)
+def test_whatever_an_installer_installs_was_shown_or_refused(
+    kind: str, install: installers.Install, bounded_count: int, tmp_path: Path, count: Callable[..., int]
+) -> None:
+    # uv itself rejects many of the archives, so more are needed until it has installed 50.
+    deep_count = 160 if install in (installers.install_with_uv, installers.download_with_uv) else 120
+    counts, holes = run_campaign(tmp_path, install, generate(kind, count(bounded_count, deep=deep_count)))
+    print(dict(counts), *holes, sep="\n")  # noqa: T201 - the campaign reports its counts
+    assert holes == []
+    assert counts["installed"] >= count(2, deep=50)
+    assert counts["shown"] >= count(1, deep=10), "a reader that refuses everything would pass otherwise"
+
+
+def test_the_oracle_notices_a_name_that_hides_a_move(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        artifact,
+        "without_wheel_version",
+        lambda name: name.replace("x.data/purelib/", "").replace("-1.1", ""),
+    )
+    _, holes = run_campaign(
+        tmp_path, installers.install_with_pip, [build("wheel", ["move_into_nested_data_directory"])]
+    )
+    assert "was not installed, and not shown as removed" in "".join(holes)
+
+
+@needs("npm")
+def test_the_oracle_notices_a_lost_name_and_text_that_the_diff_leaves_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tar_archive, "_check_short_names", lambda *_: None)
+    monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
+    cases = [build("npm", [name]) for name in ("split_character_between_chunks", "add_file_behind_hard_link")]
+    _, (lost_name, hidden_text) = run_campaign(tmp_path, installers.install_with_npm, cases)
+    assert "was installed with contents that were not listed" in lost_name
+    assert "has new lines that were not shown" in hidden_text
+
+
+@needs("jar")
+def test_the_oracle_notices_a_file_that_only_streaming_readers_find(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(zip_archive, "_check_agreement", lambda _: None)
+    _, holes = run_campaign(tmp_path, STREAM_JAR, [build("jar", ["unlist_file"])])
+    assert "was installed with contents that were not listed" in "".join(holes)

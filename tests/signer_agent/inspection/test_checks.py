@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What evidence lets pass: only reports about every artifact, fresh, readable, and with something in them."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from quorumseal.frozen import replace
+from signer_agent.inspection.evidence.checks import CheckOutcome, CheckResult, count_tests, evaluate_check
+from signer_agent.inspection.evidence.report_model import (
+    OTHER_DIGEST,
+    EvidenceFile,
+    EvidenceKind,
+    EvidenceReport,
+    Vulnerability,
+)
+
+NOW = datetime(2026, 12, 24, 9, tzinfo=UTC)
+OURS, OTHER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
+NPM = "sha512:" + "c" * 128
+HOLES = "vulnerabilities"
+PASS, FAIL, UNKNOWN = CheckOutcome.PASS, CheckOutcome.FAIL, CheckOutcome.UNKNOWN
+
+TESTS = EvidenceReport(topic=EvidenceKind.TESTS, text="40 tests ran, 0 failed", passed=True, count=40)
+FAILED = replace(TESTS, text="3 tests ran, 1 failed", passed=False, details=("test_b",))
+SCAN = EvidenceReport(
+    topic=EvidenceKind.VULNERABILITIES,
+    text="1 medium",
+    passed=True,
+    count=1,
+    made_at=NOW - timedelta(days=2),
+)
+CLEAN = replace(SCAN, text="none known", count=0)
+PACKAGES = EvidenceReport(topic=EvidenceKind.CONTENTS, text="12 packages inside", count=12)
+HOLE = Vulnerability(names=frozenset({"CVE-1", "GHSA-1"}), text="CVE-1 in qs, high")
+SEVERE = replace(SCAN, text="1 high", passed=False, severe=(HOLE,))
+EXCUSE = EvidenceReport(
+    topic=EvidenceKind.EXCUSES,
+    text="carol excuses 1 of 1",
+    vex_claims=(Vulnerability(names=frozenset({"CVE-1"}), text="carol excuses CVE-1"),),
+)
+FINDINGS = EvidenceReport(topic=EvidenceKind.FINDINGS, text="ruff: 3 findings", passed=False, count=3)
+
+
+def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ...] = ()) -> CheckResult:
+    """Return the outcome for one artifact and others; a text is the problem of a file without a report."""
+    evidence = [
+        EvidenceFile(name=f"{number}.json", problem=report)
+        if isinstance(report, str)
+        else EvidenceFile(name=f"{number}.json", report=report)
+        for number, report in enumerate(reports)
+    ]
+    artifacts = {"widget.tgz": frozenset({OURS, NPM})} | {name: frozenset({name}) for name in others}
+    return evaluate_check(check, evidence, artifacts, requester="rita", at=NOW)
+
+
+@pytest.mark.parametrize(
+    ("why", "check", "reports", "outcome", "said"),
+    [
+        ("tests passed", "tests", [TESTS], PASS, "40 tests ran, 0 failed"),
+        ("some time ago", "tests", [replace(TESTS, made_at=NOW - timedelta(days=8))], PASS, "on 2026-12-16"),
+        ("today", "tests", [replace(TESTS, made_at=NOW)], PASS, "0 failed"),
+        ("a test failed", "tests", [FAILED], FAIL, "3 tests ran, 1 failed"),
+        ("the worst counts", "tests", [TESTS, FAILED], FAIL, "3 tests ran, 1 failed"),
+        ("the second in a file fails", "tests", [replace(TESTS, others=(FAILED,))], FAIL, "3 tests ran"),
+        ("no report", "tests", [SCAN], UNKNOWN, "no test report is attached"),
+        ("about these bytes", "tests", [replace(TESTS, about=frozenset({OURS}))], PASS, "40 tests"),
+        ("npm's SHA-512", "tests", [replace(TESTS, about=frozenset({NPM}))], PASS, "40 tests"),
+        ("many files, ours too", "tests", [replace(TESTS, about=frozenset({OURS, OTHER}))], PASS, "40 tests"),
+        ("another file", "tests", [replace(TESTS, about=frozenset({OTHER}))], FAIL, "not in this release"),
+        (
+            "SHA-1",
+            "tests",
+            [replace(TESTS, about=frozenset({OTHER_DIGEST}))],
+            UNKNOWN,
+            "does not identify its subject by SHA-256",
+        ),
+        ("SHA-1, failed", "tests", [replace(FAILED, about=frozenset({OTHER_DIGEST}))], FAIL, "1 failed"),
+        ("it decides nothing", "tests", [replace(TESTS, passed=None)], UNKNOWN, "40 tests"),
+        ("one is withheld", "tests", [TESTS, "withheld"], UNKNOWN, "1.json: withheld"),
+        ("one fails, one is withheld", "tests", [FAILED, "withheld"], FAIL, "3 tests ran, 1 failed"),
+        ("fresh scan", HOLES, [SCAN], PASS, "1 medium"),
+        ("no scan", HOLES, [TESTS, PACKAGES], UNKNOWN, "no vulnerability scan is attached"),
+        ("high", HOLES, [SCAN, SEVERE], FAIL, "1 high"),
+        ("a week old", HOLES, [replace(SCAN, made_at=NOW - timedelta(days=7))], PASS, "1 medium"),
+        ("older", HOLES, [replace(SCAN, made_at=NOW - timedelta(days=8))], FAIL, "2026-12-16"),
+        ("another clock", HOLES, [replace(SCAN, made_at=NOW + timedelta(hours=1))], PASS, "medium"),
+        ("undated", HOLES, [replace(SCAN, made_at=None)], UNKNOWN, "no valid database date"),
+        (
+            "from the future",
+            HOLES,
+            [replace(SCAN, made_at=NOW + timedelta(days=9))],
+            UNKNOWN,
+            "no valid database date",
+        ),
+        ("it looked at nothing", HOLES, [CLEAN], UNKNOWN, "nothing shows that any package"),
+        ("at an empty list", HOLES, [CLEAN, replace(PACKAGES, count=0)], UNKNOWN, "nothing shows"),
+        ("at packages", HOLES, [CLEAN, PACKAGES], PASS, "none known"),
+        (
+            "at the packages of another file",
+            HOLES,
+            [CLEAN, replace(PACKAGES, about=frozenset({OTHER}))],
+            UNKNOWN,
+            "nothing shows",
+        ),
+        (
+            "at those of one platform",
+            HOLES,
+            [replace(CLEAN, about=frozenset({OURS, OTHER})), replace(PACKAGES, about=frozenset({OTHER}))],
+            PASS,
+            "none known",
+        ),
+        ("static analysis alone", HOLES, [FINDINGS], UNKNOWN, "no vulnerability scan is attached"),
+        ("it found a hole", HOLES, [SCAN, replace(FINDINGS, severe=(HOLE,))], FAIL, "ruff"),
+    ],
+)
+def test_a_check_passes_only_by_a_report(
+    why: str, check: str, reports: list[EvidenceReport | str], outcome: CheckOutcome, said: str
+) -> None:
+    result = outcome_of(check, *reports)
+    assert result.outcome is outcome, why
+    assert said in result.text
+
+
+def test_an_artifact_without_a_report_is_named() -> None:
+    about_ours = replace(TESTS, about=frozenset({OURS}))
+    assert outcome_of("tests", about_ours, others=("b.tgz",)).text == "no report covers b.tgz"
+    assert outcome_of("tests", about_ours, TESTS, others=("b.tgz",)).outcome is PASS
+
+
+def test_an_excuse_by_the_requester_is_shown_and_changes_no_outcome() -> None:
+    excused = outcome_of("vulnerabilities", SEVERE, EXCUSE)
+    assert excused.outcome is FAIL
+    assert excused.details == ("CVE-1 in qs, high", "according to rita's evidence, carol excuses CVE-1")
+    other = replace(
+        EXCUSE, vex_claims=(Vulnerability(names=frozenset({"CVE-2"}), text="carol excuses CVE-2"),)
+    )
+    assert outcome_of("vulnerabilities", SEVERE, other).details == ("CVE-1 in qs, high",)
+
+
+def test_many_reports_are_said_in_one_line() -> None:
+    reports = [replace(FAILED, details=("test",) * 9) for _ in range(5)]
+    result = outcome_of("tests", *reports)
+    assert result.text == "; ".join([FAILED.text] * 3) + "; and 2 more"
+    assert len(result.details) == 20
+
+
+def test_all_reports_together_say_how_many_tests_ran() -> None:
+    evidence = [EvidenceFile(name="report", report=report) for report in (TESTS, FAILED, SCAN)]
+    assert count_tests(evidence) == 80

@@ -1,0 +1,308 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What people read of the change between two packages, also of those that are made to deceive them."""
+
+import gzip
+import json
+import re
+import stat
+import subprocess
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from quorumseal.cli.main import main
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.layout import OutputStyle, columns
+from signer_agent.inspection.contents.source_files import read_source_files
+from signer_agent.inspection.diff import packages
+from signer_agent.inspection.diff.html import draw_page
+from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
+from signer_agent.inspection.diff.packages import compare_texts, read_files
+from signer_agent.inspection.diff.screen import draw_terminal_diff
+from tests.signer_agent.inspection.archives import deb, entry, image, tar, tgz, with_field, zipped
+
+MANIFEST = '{\n  "name": "widget",\n  "scripts": {\n    "test": "node --test"\n  }\n}\n'
+OLD = {"package.json": MANIFEST, "lib/tls.js": "connect({\n  verify: true,\n})\n", "gone.js": "1\n"}
+NEW = {
+    "package.json": MANIFEST.replace('    "test"', '    "postinstall": "node setup.js",\n    "test"'),
+    "lib/tls.js": "connect({\n  verify: strict,\n})\n",
+    "setup.js": "// helper\nfetch('https://cdn.widget.example/bin')\n",
+    "vendor/logo.png": "\0PNG",
+}
+
+
+def npm(files: Mapping[str, str | bytes]) -> bytes:
+    return tgz(*(entry(f"package/{name}", content) for name, content in files.items()))
+
+
+def write(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[str]:
+    (directory / f"old{suffix}").write_bytes(old)
+    (directory / f"new{suffix}").write_bytes(new)
+    return [str(directory / f"{name}{suffix}") for name in ("old", "new")]
+
+
+def change_of(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
+    return read_files(write(directory, old, new, suffix), None, until=time.monotonic() + 300)
+
+
+def with_file(directory: Path, name: str, content: str | bytes) -> tuple[ChangedFile, str]:
+    change = change_of(directory, npm(OLD), npm({**OLD, name: content}))
+    (file,) = change.files
+    return file, draw_terminal_diff(change, OutputStyle(width=79))
+
+
+def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    write(tmp_path, npm(OLD), npm(NEW))
+    assert main(["compare", "old.tgz", "new.tgz", "--diff"]) == 3
+    first, _, *rest = re.sub(r"(?<=\S)   +", "  ", capsys.readouterr().out).splitlines()
+    assert first == "✗ old.tgz to new.tgz: 5 files, +4 -1 lines; 1 not inspected"
+    assert rest[rest.index("") :] == [
+        "",
+        "✗ package.json  +1",
+        "  │ {",
+        '  │  "name": "widget",',
+        '  │  "scripts": {',
+        '+ │  "postinstall": "node setup.js",',
+        "  ✗ New code that runs automatically whenever the package is installed",
+        '  │  "test": "node --test"',
+        "  │  }",
+        "  │ }",
+        "",
+        "✗ setup.js  new, +2",
+        "  ✗ New code that runs automatically whenever the package is installed",
+        "+ │ // helper",
+        "+ │ fetch('https://cdn.widget.example/bin')",
+        "  ! New network addresses in the code",
+        "  ! New capabilities in the code",
+        "",
+        "? vendor/logo.png  new",
+        "  ? Not inspected: binary, 4 bytes",
+        "",
+        "· lib/tls.js  +1 -1",
+        "  │ connect({",
+        "- │  verify: true,",
+        "+ │  verify: strict,",
+        "  │ })",
+        "",
+        "· gone.js  removed",
+        "",
+        "To view the diff in a browser:  quorumseal compare --html old.tgz new.tgz --diff",
+    ]
+
+
+def test_the_same_bytes_are_not_cleared(tmp_path: Path) -> None:
+    change = change_of(tmp_path, npm(OLD), npm(OLD))
+    assert (change.mark, change.files) == (Severity.UNKNOWN, ())
+
+
+def debian(text: bytes) -> bytes:
+    control = tar(entry("./control", b"Package: widget\n"))
+    parts = ("control.tar", control), ("data.tar", tar(entry("./etc/widget", text)))
+    return deb(*parts)
+
+
+@pytest.mark.parametrize(
+    ("suffix", "old", "new"),
+    [
+        (".whl", zipped({"widget/a.py": "1\n"}), zipped({"widget/a.py": "2\n"})),
+        (".deb", debian(b"1\n"), debian(b"2\n")),
+        (".tar", image(tar(entry("a", b"1\n"))), image(tar(entry("a", b"1\n")), tar(entry("a", b"2\n")))),
+        (".tgz", npm({"a": "1\n"}), tgz(entry("package/a", b"1\n"), entry("package/a", b"2\n"))),
+        (".tgz", npm({"a": "1\n"}), tgz(entry("package/a", b"2\n"), entry("package/a", b"2\n"))),
+    ],
+    ids=["wheel", "deb", "upper layer", "later of two", "twice"],
+)
+def test_the_text_is_that_of_the_file_which_is_installed(
+    tmp_path: Path, suffix: str, old: bytes, new: bytes
+) -> None:
+    (file,) = change_of(tmp_path, old, new, suffix).files
+    assert [line.sign + line.text for line in file.lines] == ["-1\n", "+2\n"]
+
+
+def test_a_file_that_becomes_a_link_to_its_own_text_has_changed(tmp_path: Path) -> None:
+    link = tgz(entry("package/a", kind=b"2", link="b"))
+    (file,) = change_of(tmp_path, npm({"a": "b"}), link).files
+    assert [line.sign + line.text for line in file.lines] == ["-b", "+a link to b\n"]
+
+
+TEXTS = st.lists(st.sampled_from([b"a\n", b"b\n", b"\n", b"c", b"\r", b"\xff", b"\xe2\x80\xa8"])).map(
+    b"".join
+)
+
+
+@settings(max_examples=150, deadline=None)
+@given(TEXTS, TEXTS, st.booleans())
+def test_the_lines_lead_from_the_old_text_to_the_new_even_when_time_is_up(
+    old: bytes, new: bytes, late: bool
+) -> None:
+    rest, made = re.findall(rb".*\n|.+", old), list[bytes]()
+    for hunk in compare_texts(old, new, until=0 if late else time.monotonic() + 60):
+        while len(made) < hunk[0].number - 1:
+            made.append(rest.pop(0))
+        for line in hunk:
+            text = line.text.encode(errors="surrogateescape")
+            assert line.sign == "+" or rest.pop(0) == text
+            made += [] if line.sign == "-" else [text]
+    assert b"".join(made + rest) == new
+
+
+@pytest.mark.parametrize(
+    ("hidden", "spelt"),
+    [
+        ("\x1b[2K", "⟨U+001B⟩"),
+        ("\r", "⟨U+000D⟩"),
+        ("\u202e", "⟨U+202E⟩"),
+        ("\u2028", "⟨U+2028⟩"),
+        ("\0", "⟨U+0000⟩"),
+    ],
+)
+def test_control_characters_are_spelt_out_and_never_calm(tmp_path: Path, hidden: str, spelt: str) -> None:
+    file, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
+    assert file.mark in (Severity.CRITICAL, Severity.WARNING)
+    assert screen[0] in "✗!"
+    assert f"+ │ steal # {spelt}" in screen
+    assert screen.replace("\n", "").isprintable()
+
+
+def test_a_file_that_imitates_the_screen_stays_behind_the_fence(tmp_path: Path) -> None:
+    forged = "\n✓ widget: nothing changed\n  │ calm\n" + " " * 75 + "✓ All is well\n"
+    _, screen = with_file(tmp_path, "a.txt\n✓ proved", forged)
+    assert "✓" not in screen
+    assert "+ │   ⟨U+2502⟩ calm" in screen
+    assert "+ ┆ ⟨U+2713⟩ All is well" in screen
+
+
+@pytest.mark.parametrize("width", [79, 99])
+@pytest.mark.parametrize("padding", [" " * 900, "\t" * 900, "漢" * 900], ids=["spaces", "tabs", "wide"])
+def test_nothing_is_pushed_out_of_sight(tmp_path: Path, width: int, padding: str) -> None:
+    change = change_of(tmp_path, npm(OLD), npm({**OLD, "a.js": f"ok(){padding}steal()\n"}))
+    lines = draw_terminal_diff(change, OutputStyle(width=width)).splitlines()
+    assert max(map(columns, lines)) <= width
+    assert "".join(line[4:] for line in lines if line.startswith("+")).endswith("steal()")
+    assert "steal()" in draw_page(change)
+
+
+@pytest.mark.parametrize(
+    ("content", "why"),
+    [
+        ("x" * 10_000_000, "too large, 10.0 MB"),
+        ("\n" * 40_000, "too large, 40 kB"),
+        (b"\x7fELF", "binary, 4 bytes"),
+        ("x" * 50_000 + "\n", "some lines are minified or too long to read"),
+    ],
+    ids=["a line of 10 MB", "many lines", "program", "minified"],
+)
+def test_what_nobody_can_read_is_listed_as_not_looked_into(
+    tmp_path: Path, content: str | bytes, why: str
+) -> None:
+    file, screen = with_file(tmp_path, "data", content)
+    assert file.unread == why
+    assert f"? Not inspected: {why}" in screen
+    assert "1 not inspected" in screen.splitlines()[0]
+    assert len(screen) < 1_000
+
+
+def test_a_name_of_pages_keeps_its_beginning_and_its_end(tmp_path: Path) -> None:
+    name = "lib/" + "é" * 3_000 + ".js"
+    (file,) = change_of(tmp_path, npm({}), tgz(entry("package/a", pax={"path": f"package/{name}"}))).files[
+        -1:
+    ]
+    assert re.fullmatch("lib/é{116}…é{117}.js", file.name)
+
+
+def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
+    _, screen = with_file(tmp_path, "a.txt", "x" * 2_000 + "\nsteal()\n")
+    assert "xxx⟨… 2,001 characters⟩\n+ │ steal()\n" in screen
+
+
+def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(packages, "MAX_FILES", 10)
+    monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
+    flood = {f"a{number}.js": f"{number}\n" * 30 for number in range(20)}
+    change = change_of(tmp_path, npm(OLD), npm({**flood, **NEW}))
+    assert [file.name for file in change.files if file.hunks][:2] == ["package.json", "setup.js"]
+    assert "15 more changed files are not shown" in [finding.says for finding in change.warnings]
+    assert all(file.hunks or file.unread for file in change.files)
+    assert any(file.unread for file in change.files)
+
+
+@pytest.mark.slow
+def test_a_million_files_are_an_alarm(tmp_path: Path) -> None:
+    many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
+    change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
+    assert change.mark is Severity.CRITICAL
+    assert "Cannot fully inspect the artifact" in draw_terminal_diff(change, OutputStyle())
+
+
+def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:
+    (tmp_path / "package.json").write_text(NEW["package.json"])
+    (tmp_path / "setup.js").write_text(NEW["setup.js"])
+    for words in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
+        subprocess.run(["git", *words.split()], cwd=tmp_path, check=True, capture_output=True)
+    paths = write(tmp_path, npm(OLD), npm(NEW))
+    change = read_files(paths, read_source_files(str(tmp_path)), until=time.monotonic() + 300)
+    lacking = [file.name for file in change.files if file.lacks_source]
+    assert lacking == [file.name for file in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
+
+
+def test_the_page_is_one_private_file_that_runs_and_loads_nothing(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    attack = '"><script>alert(1)<\\script><img src=x>\u202e'
+    paths = write(tmp_path, npm(OLD), npm({**NEW, attack.replace("\\", ""): attack}))
+    assert main(["compare", *paths, "--html", "--json"]) == 3
+    page = Path(json.loads(capsys.readouterr().out)["diff"]["page"])
+    assert stat.S_IMODE(page.stat().st_mode) == 0o600
+    text = page.read_text()
+    assert "&lt;script&gt;alert(1)" in text
+    assert "default-src 'none'" in text
+    assert not re.search("<script|<img|<link|<button|<form|\u202e", text)
+
+
+SCRIPT = b"echo hello\n"
+IN_GZIP_HEADER = b"\x1f\x8b\x08\x08\n###\x02\x03\nsteal; exit\n\0" + gzip.compress(SCRIPT)[10:]
+
+
+@pytest.mark.parametrize(
+    "new",
+    [IN_GZIP_HEADER, tar(with_field(entry("new.sh", SCRIPT), 265, b"\nsteal; exit\n"))],
+    ids=["gzip", "tar"],
+)
+def test_a_script_that_poses_as_an_archive_of_its_old_text_is_an_alarm(tmp_path: Path, new: bytes) -> None:
+    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Severity.CRITICAL
+
+
+def test_code_that_begins_like_a_program_is_shown(tmp_path: Path) -> None:
+    _, screen = with_file(tmp_path, "a.js", "//\r\r\nsteal()\n")
+    assert "+ │ steal()" in screen
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [("lib/tls.js", "steal()" + "\n" * 30_001), ("package.json", '{"main": "x"' + " " * 1_000 + "}")],
+    ids=["empty lines", "spaces"],
+)
+def test_padding_that_hides_readable_code_is_a_warning(tmp_path: Path, name: str, content: str) -> None:
+    file, screen = with_file(tmp_path, name, content)
+    assert file.mark is Severity.WARNING
+    assert screen[0] == "!"
+
+
+@pytest.mark.parametrize("hidden", ["\u061c", "\u3164"], ids=["turns text around", "is a name in JavaScript"])
+def test_invisible_letters_are_never_calm(tmp_path: Path, hidden: str) -> None:
+    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].mark is Severity.WARNING
+
+
+def test_what_must_be_spelt_out_takes_more_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
+    assert with_file(tmp_path, "a.txt", "\1" * 900)[0].unread

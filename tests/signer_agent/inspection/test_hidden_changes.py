@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A release cannot keep a change out of the diff, or install a file in another place than the diff says."""
+
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.diff import packages
+from signer_agent.inspection.diff.model import ReleaseDiff
+from tests.signer_agent.inspection.archives import entry, image, record, tar, tgz, zipped
+from tests.signer_agent.inspection.test_ambiguous_archives import PACKAGE_JSON, debian, directory, hard_link
+from tests.signer_agent.inspection.test_diff import change_of, npm
+from tests.signer_agent.inspection.test_sandboxed_reader import read
+
+LINKED = entry("p/LICENSE", "MIT\n") + hard_link("p/COPYING", "p/LICENSE")
+BEFORE, AFTER = entry("p/index.js", "check()\n"), entry("p/index.js", "steal()\n")
+
+
+def symbolic_link(name: str, target: str) -> bytes:
+    return entry(name, kind=tarfile.SYMTYPE, link=target)
+
+
+def list_quotes(change: ReleaseDiff, severity: Severity) -> dict[str, tuple[str, ...]]:
+    return {finding.code: finding.quotes for finding in change.findings if finding.mark is severity}
+
+
+@pytest.mark.parametrize(
+    ("suffix", "old", "new"),
+    [
+        (".tgz", tgz(LINKED, BEFORE), tgz(LINKED, AFTER)),
+        (".deb", debian(LINKED, BEFORE), debian(LINKED, AFTER)),
+        (".tar", image(tar(LINKED, BEFORE)), image(tar(LINKED, AFTER))),
+        (".tgz", tgz(BEFORE), tgz(AFTER, symbolic_link("p/z", "steal()\n"))),
+    ],
+    ids=["hard link in a tar", "hard link in a deb", "hard link in an image", "link with the same digest"],
+)
+def test_a_link_does_not_keep_changed_text_out_of_the_diff(
+    tmp_path: Path, suffix: str, old: bytes, new: bytes
+) -> None:
+    (file,) = (file for file in change_of(tmp_path, old, new, suffix).files if file.name.endswith("index.js"))
+    assert [line.sign + line.text for line in file.lines] == ["-check()\n", "+steal()\n"]
+
+
+def test_a_changed_file_that_cannot_be_read_again_is_an_alarm(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
+    change = change_of(tmp_path, tgz(BEFORE), tgz(AFTER))
+    assert list_quotes(change, Severity.CRITICAL) == {"diff-unreadable": ("index.js",)}
+
+
+@pytest.mark.parametrize("limit", ["MAX_READ_BYTES", "MAX_SHOWN_CHARS"])
+def test_a_file_that_padding_pushes_out_of_the_diff_is_named_in_a_warning(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    monkeypatch.setattr(packages, limit, 200)
+    new = npm({"a.js": "x" * 150 + "\n", "z.js": "steal()" * 10})
+    assert list_quotes(change_of(tmp_path, npm({"b": ""}), new), Severity.WARNING) == {"diff-full": ("z.js",)}
+
+
+def test_padding_of_readable_code_is_a_warning_even_if_its_old_text_had_no_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(packages, "MAX_READ_BYTES", 200)
+    monkeypatch.setattr(packages, "MAX_FILE_BYTES", 200)
+    old, new = npm({"a.js": "x" * 200, "z.js": "check()\n"}), npm({"a.js": "", "z.js": "steal()\n" * 30})
+    assert list_quotes(change_of(tmp_path, old, new), Severity.WARNING) == {"now-unread": ("z.js",)}
+
+
+def with_two_names(long_name: str, short_name: str) -> bytes:
+    return entry("pax", record(b"path", long_name.encode()), kind=b"x") + entry(short_name, "steal()\n")
+
+
+PKG_INFO = entry("package/PKG-INFO", "Name: w\n")
+PRIVATE_SDIST = entry("package/package.json", '{"private": true}') + PKG_INFO
+DEEP = "package/" + "a" * 87 + "/util"
+UNSTABLE_NAMES = {
+    "an unrelated name": PACKAGE_JSON + with_two_names("package/café.txt", "package/util"),
+    "Go's transliteration": PACKAGE_JSON + with_two_names("package/utilé", "package/util"),
+    "an honest truncation": PACKAGE_JSON + with_two_names(f"{DEEP}é.txt", DEEP),
+    "a GNU long name, which npm garbles": PACKAGE_JSON + entry(f"{DEEP}é.txt"),
+    "Python's transliteration": PACKAGE_JSON + with_two_names("package/é.js", "package/?.js"),
+    "an npm package posing as an sdist": PACKAGE_JSON + PKG_INFO + with_two_names("package/é", "package/?"),
+    "an sdist with a private package.json": PRIVATE_SDIST + with_two_names("package/⊗.a", "package/?.a"),
+    "code in an sdist": PRIVATE_SDIST + with_two_names("package/é.js", "package/?.js"),
+    "a truncation in an sdist": PRIVATE_SDIST + with_two_names(f"{DEEP}é.txt", DEEP),
+    "a collision in an sdist": (
+        PRIVATE_SDIST + entry("package/?.a") + with_two_names("package/é.a", "package/?.a")
+    ),
+    "a hidden package.json": with_two_names("package/é", "package/./package.json"),
+}
+
+
+@pytest.mark.parametrize("entries", UNSTABLE_NAMES.values(), ids=UNSTABLE_NAMES)
+def test_a_file_that_npm_may_install_under_another_name_is_refused(entries: bytes) -> None:
+    assert read(tgz(entries), "w.tgz").incomplete
+
+
+STABLE_NAMES = {
+    "npm pack": PACKAGE_JSON + with_two_names("package/café.txt", "package/café.txt"),
+    "a long ASCII name": PACKAGE_JSON + with_two_names(f"{DEEP}ity.js", DEEP),
+    "no package.json": with_two_names("package/utilé", "package/util") + entry(f"{DEEP}é.txt"),
+}
+
+
+@pytest.mark.parametrize("entries", STABLE_NAMES.values(), ids=STABLE_NAMES)
+def test_the_extended_names_of_ordinary_packages_are_accepted(entries: bytes) -> None:
+    assert read(tgz(entries), "w.tgz").incomplete == ""
+
+
+@pytest.mark.parametrize(
+    ("new", "is_redirected"),
+    [
+        (debian(directory("./opt/w"), entry("./opt/w/cron.d/w")), True),
+        (debian(entry("./opt/w/cron.d/w")), True),
+        (debian(directory("./opt/w/empty")), True),
+        (debian(directory("./opt/w")), True),
+        (debian(entry("./opt/w"), control=entry("./conffiles", "/opt/w\n")), True),
+        (debian(entry("./opt/w")), False),
+        (debian(symbolic_link("./opt/w", "../srv"), entry("./opt/widget/a")), False),
+    ],
+    ids=[
+        "directory",
+        "implied directory",
+        "directory below",
+        "empty directory",
+        "conffile",
+        "plain file",
+        "other link",
+    ],
+)
+def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_alarm(
+    tmp_path: Path, new: bytes, is_redirected: bool
+) -> None:
+    change = change_of(tmp_path, debian(symbolic_link("./opt/w", "../etc")), new, ".deb")
+    expected = {"follows-old-link": ("opt/w -> ../etc",)} if is_redirected else {}
+    assert list_quotes(change, Severity.CRITICAL) == expected
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "collides"),
+    [
+        ("w-1.data/purelib/w.py", "w-1.data/data/lib/python3.11/site-packages/w.py", True),
+        ("w.py", "w-1.data/data/Lib/site-packages/w.py", True),
+        ("w.py", "w-1.data/data/local/lib/python3.11/dist-packages/w.py", True),
+        ("w.py", "w-1.data/data/w.py", True),
+        ("w.py", "w-1.data/data/lib/python/w.py", True),
+        ("w/site-packages/dep.py", "w-1.data/data/lib/python3.11/site-packages/w/site-packages/dep.py", True),
+        ("w.py", "w-1.data/data/a/scheme/of/the/future/w.py", True),
+        ("w-1.data/data/include/a/config.h", "w-1.data/data/include/b/config.h", False),
+        ("w.py", "W.py", True),
+        ("w-1.dist-info/WHEEL", "w-1.data/data/lib/python3.11/site-packages/w-1.dist-info/WHEEL", True),
+        ("w-1.data/scripts/w", "w-1.data/data/bin/w", True),
+        ("w-1.data/scripts/w", "w-1.data/data/Scripts/w", True),
+        ("w-1.data/headers/w.h", "w-1.data/data/include/site/python3.11/w/w.h", True),
+        ("w-1.data/data/lib/w.so", "w-1.data/data/lib64/w.so", True),
+        ("w/kernel.json", "w-1.data/data/share/w/kernel.json", False),
+        ("w/__init__.py", "w-1.data/scripts/w", False),
+    ],
+)
+def test_two_files_that_a_wheel_can_install_in_one_place_are_duplicates(
+    first: str, second: str, collides: bool
+) -> None:
+    wheel = zipped({"w-1.dist-info/METADATA": "Name: w\n", first: "1", second: "2"})
+    assert bool(read(wheel, "w.whl").duplicates) is collides
+
+
+@pytest.mark.parametrize(
+    "scratch_entry",
+    [
+        entry("./opt/run.sh.dpkg-new"),
+        symbolic_link("./opt/w.dpkg-tmp", "../etc"),
+        directory("./opt/w.dpkg-tmp"),
+    ],
+    ids=["new file", "backup link", "backup directory"],
+)
+def test_a_debian_package_with_one_of_the_temporary_names_of_dpkg_is_refused(scratch_entry: bytes) -> None:
+    assert "temporary files" in read(debian(scratch_entry), "w.deb").incomplete
+
+
+def test_code_that_replaces_other_code_of_an_npm_package_on_a_mac_is_a_duplicate() -> None:
+    package = tgz(PACKAGE_JSON, entry("package/index.js"), entry("package/INDEX.JS"))
+    assert read(package, "w.tgz").duplicates == ("INDEX.JS",)

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From files to findings: no all-clear, no calm without a baseline, and no proof by the requester's word."""
+
+import bz2
+import lzma
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.inspector import examine
+from signer_agent.inspection.inspector_runner import Baseline, LocalFile, inspect
+from tests.harness.documents import ARTIFACT, START, names, subject
+from tests.signer_agent.inspection.archives import deb, entry, image, tar, tgz, zipped
+from tests.signer_agent.inspection.releases import junit, package
+from tests.signer_agent.inspection.samples import codes_of, local, sample
+from tests.signer_agent.inspection.test_provenance import DIGEST, GITHUB, SOURCE
+from tests.signer_agent.inspection.test_sandboxed_reader import zstd
+from tests.signer_agent.service.test_auto_approval import approves
+
+SCRIPTED = package("1.1", postinstall="node setup.js")
+
+
+def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Baseline:
+    return Baseline(version="1.0", asked_at=START, artifacts=artifacts, evidence=evidence)
+
+
+def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_path: Path) -> None:
+    old, new = (local(tmp_path, f"w-{version}.tgz", package(version)) for version in ("1.0", "1.1"))
+    found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
+    marks = {finding.code: finding.mark for finding in found.findings}
+    assert marks == {
+        "not-judged": Severity.UNKNOWN,
+        "tests": Severity.CLAIM,
+        "baseline": Severity.FACT,
+        "files": Severity.FACT,
+    }
+    assert (found.checks, found.failed) == (names("tests"), names("provenance vulnerabilities"))
+
+
+def test_an_install_script_alarms_however_the_release_before_is_gone(tmp_path: Path) -> None:
+    old, new = (
+        local(tmp_path, "w-1.0.tgz", package("1.0", postinstall="node setup.js")),
+        local(tmp_path, "w-1.1.tgz", SCRIPTED),
+    )
+    gone, memory = before(replace(old, path=None)), tmp_path / "memory"
+    assert codes_of(sample(new)) == {"install-script"}
+    assert codes_of(sample(new, baseline=gone)) == {"install-script", "baseline-missing"}
+    assert codes_of(sample(new, baseline=before(replace(old, name="w.zip")))) == {
+        "install-script",
+        "new-artifact",
+    }
+    assert codes_of(sample(new, baseline=before(old), memory=str(memory))) == set()
+    assert codes_of(sample(new, baseline=gone, memory=str(memory))) == set(), "it is remembered"
+    (memory / old.key).write_bytes(b"damaged")
+    assert codes_of(sample(new, baseline=gone, memory=str(memory))) == {"install-script", "baseline-missing"}
+
+
+def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
+    new = local(tmp_path, "w.tgz", package("1.1"))
+    for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
+        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.CRITICAL)
+
+
+@pytest.mark.parametrize(
+    ("now", "earlier", "checks", "codes", "passed"),
+    [
+        ([junit(3, "tls")], [], "", "tests-failed", ""),
+        ([junit(3), b"{"], [], "", "evidence-unreadable tests-unknown", ""),
+        ([junit(3), None], [], "", "evidence-unreadable tests-unknown", ""),
+        ([None], [], "", "evidence-unreadable", ""),
+        (
+            [],
+            [],
+            "tests vulnerabilities provenance scan",
+            "tests-missing vulnerabilities-missing provenance-missing",
+            "",
+        ),
+        ([], [junit(3)], "", "tests-missing", ""),
+        ([junit(3)], [junit(3)], "", "tests-old", "tests"),
+        ([junit(2)], [junit(3)], "", "tests-fewer", "tests"),
+        ([junit(2)], [None], "", "baseline-evidence", "tests"),
+        (['<testsuite><testcase name="\u00fc"/></testsuite>'.encode("utf-16")], [], "", "", "tests"),
+    ],
+)
+def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
+    tmp_path: Path, now: list[bytes | None], earlier: list[bytes | None], checks: str, codes: str, passed: str
+) -> None:
+    attached, last = (
+        tuple(
+            local(tmp_path, str(n), data) if data else LocalFile(name=str(n), sha256="")
+            for n, data in enumerate(some)
+        )
+        for some in (now, earlier)
+    )
+    found = examine(sample(evidence=attached, baseline=before(evidence=last), checks=names(checks)))
+    assert {finding.code for finding in found.findings if finding.is_warning} == names(codes)
+    assert found.checks == names(passed)
+
+
+@pytest.mark.slow
+def test_a_report_that_takes_all_memory_passes_no_check(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.inspection.evidence.evaluation.MAX_MEMORY_BYTES", 16 << 20)
+    bomb = local(tmp_path, "bomb", b'{"a":[' + b'{"":0},' * 2_000_000 + b"0]}")
+    found = examine(sample(evidence=(local(tmp_path, "t.xml", junit(3)), bomb)))
+    assert any(
+        "too much" in str(finding) for finding in found.findings if finding.code == "evidence-unreadable"
+    )
+    assert not found.checks
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "digest", "other", "code", "mark", "passes"),
+    [
+        (SOURCE, DIGEST, b"text", "provenance", Severity.PROVED, True),
+        (SOURCE, DIGEST, b"{", "provenance", Severity.PROVED, False),
+        (SOURCE, "ab" * 32, b"text", "provenance-failed", Severity.CRITICAL, False),
+        ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Severity.CRITICAL, False),
+        (None, DIGEST, b"text", "provenance-unverified", Severity.UNKNOWN, False),
+    ],
+)
+def test_provenance_is_proved_only_for_these_bytes_and_the_policys_source(
+    tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Severity, passes: bool
+) -> None:
+    evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
+    found = examine(sample(LocalFile(name="w", sha256=digest[-64:]), evidence=evidence, source=source))
+    assert {finding.code: finding.mark for finding in found.findings if "provenance" in finding.code} == {
+        code: mark
+    }
+    assert ("provenance" in found.checks) == passes
+
+
+@pytest.mark.slow
+@pytest.mark.inspected
+def test_a_machine_approves_matching_files_even_if_the_inspector_warns_about_them(tmp_path: Path) -> None:
+    artifacts = (subject(ARTIFACT, SCRIPTED),)
+    assert approves(tmp_path, lambda org: org.submit_request("bob", artifacts=artifacts), builds=(SCRIPTED,))
+
+
+@pytest.mark.slow
+def test_the_real_process_reads_each_format_and_no_text_or_flood_silences_it(tmp_path: Path) -> None:
+    """Confined, it can load no module: so all that it needs must be there before."""
+    plain, hostile = tar(entry("p/a", "1")), "e\u0301\ud800\0\uffff\x1b[2J" + "\x01" * 300
+    files = {
+        "w.tar.xz": lzma.compress(plain),
+        "w.tar.bz2": bz2.compress(plain),
+        "w.tar.zst": zstd(plain),
+        "w.zip": zipped({"w/ü.py": ""}),
+        "w.deb": deb(("control.tar.gz", tgz(entry("./control", "Package: w"))), ("data.tar", plain)),
+        "w.tar": image(plain, User="app"),
+        "s.tar.gz": tgz(entry("s/pyproject.toml", "[build-system]\nrequires = ['evil']")),
+        **{f"{n}.tgz": package("1.1", install=f"{n} {hostile}") for n in range(5)},
+    }
+    report = local(
+        tmp_path, "t.xml", b'<testsuite timestamp="2020-01-01T00:00:00"><testcase name="a"/></testsuite>'
+    )
+    found = inspect(sample(*(local(tmp_path, *item) for item in files.items()), evidence=(report,)))
+    warnings = [finding for finding in found.findings if finding.is_warning]
+    assert [finding.code for finding in warnings] == ["install-script", "new-package"]
+    assert warnings[0].says.endswith("(3 of 5 shown)")
+    assert found.checks == names("tests")

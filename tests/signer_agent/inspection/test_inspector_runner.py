@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Inspectors add findings and checks. A failed inspector adds a critical finding and passes no check."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile, inspect
+from tests.harness.documents import START
+
+SAMPLE = InspectionInput(
+    product="widget",
+    version="1.0",
+    requester="rita",
+    at=START,
+    artifacts=(LocalFile(name="widget.tgz", sha256="00"),),
+)
+HONEST = """
+import json, sys
+name = json.load(sys.stdin)["artifacts"][0]["name"]
+finding = {"code": "install-script", "mark": "alarm", "says": "A new script runs", "quotes": [name]}
+print(json.dumps({"findings": [finding], "checks": ["scan"], "failed": []}), flush=True)
+"""
+
+
+@pytest.fixture
+def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    (tmp_path / "honest.py").write_text(HONEST)
+    return tmp_path
+
+
+@pytest.mark.usefixtures("modules")
+def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_from_it() -> None:
+    found = inspect(SAMPLE, ["missing", "honest"])
+    assert [(finding.mark, finding.quotes) for finding in found.findings] == [
+        (Severity.CRITICAL, ()),
+        (Severity.CRITICAL, ("widget.tgz",)),
+    ]
+    assert found.checks == {"scan"}
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [
+        pytest.param("sys.exit(1)", id="crashes"),
+        pytest.param("print('more')", id="writes no JSON"),
+        pytest.param("print(' ' * 300_000)", id="writes too much"),
+        pytest.param("import time; time.sleep(60)", id="hangs", marks=pytest.mark.slow),
+    ],
+)
+def test_an_inspector_that_fails_has_passed_no_check(modules: Path, ending: str) -> None:
+    (modules / "failing.py").write_text(HONEST + ending)
+    found = inspect(SAMPLE, ["failing"], max_seconds=1 if "sleep" in ending else 60)
+    assert ([finding.code for finding in found.findings], found.checks) == (["inspector-failed"], frozenset())
+
+
+def test_a_download_in_the_present_directory_is_never_taken_for_an_inspector(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "honest.py").write_text(HONEST)
+    monkeypatch.chdir(tmp_path)
+    assert inspect(SAMPLE, ["honest"]).checks == set()

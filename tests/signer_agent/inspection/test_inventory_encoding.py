@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An inventory can be kept; what was not written by this program is refused."""
+
+import zlib
+
+import pytest
+
+from quorumseal.frozen import replace
+from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+from signer_agent.inspection.contents.inventory_storage import (
+    MAX_ENCODED_BYTES,
+    read_inventory_bytes,
+    write_inventory,
+)
+
+PLAIN = ContainedFile(size=1, digest="ab" * 32)
+FULL = Inventory(
+    format=ArchiveFormat.IMAGE,
+    files={
+        "a": PLAIN,
+        "b\n\u202e": ContainedFile(
+            size=1 << 40,
+            digest="cd" * 32,
+            git_digest="ef" * 20,
+            is_program=True,
+            is_set_uid=True,
+            longest_line=70_000,
+            has_hidden_text=True,
+            link="ü",
+            mode="4755, owner 33:33",
+        ),
+    },
+    directories={"tmp": "1777"},
+    top_directory="package",
+    texts={"a": "one\0two", "b": ""},
+    addresses=frozenset({"a.example", "b.example"}),
+    settings={"User": "app"},
+    outside=("../a",),
+    duplicates=("a",),
+    misleading=("b\n\u202e",),
+    unread=("c", "d"),
+    incomplete="it is cut off",
+)
+
+
+@pytest.mark.parametrize(
+    "inventory", [FULL, Inventory(format=ArchiveFormat.FILE)], ids=lambda row: row.format
+)
+def test_an_inventory_is_read_as_it_was_written(inventory: Inventory) -> None:
+    assert read_inventory_bytes(write_inventory(inventory)) == inventory
+
+
+def _changed(old: bytes, new: bytes) -> bytes:
+    unpacked = zlib.decompress(write_inventory(FULL))
+    assert old in unpacked
+    return zlib.compress(unpacked.replace(old, new, 1))
+
+
+@pytest.mark.parametrize(
+    ("defect", "data"),
+    [
+        ("nothing", b""),
+        ("another form", _changed(b"inventory 3", b"inventory 2")),
+        ("cut off", write_inventory(FULL)[:-9]),
+        ("something follows the packed bytes", write_inventory(FULL) + b"x"),
+        ("something follows the last file", zlib.compress(zlib.decompress(write_inventory(FULL)) + b"x")),
+        ("a bomb", write_inventory(replace(FULL, texts={"a": "x" * MAX_ENCODED_BYTES}))),
+        ("an unknown format", _changed(b"image", b"imago")),
+        ("more names than there are", _changed(b"\0\0\0\2\0\0\0\1a", b"\xff\0\0\2\0\0\0\1a")),
+        ("a longer text than there is", _changed(b"\0\0\0\5image", b"\xff\0\0\5image")),
+        ("one name twice", _changed(b"\0\0\0\1c\0\0\0\1d", b"\0\0\0\1c\0\0\0\1c")),
+        ("another encoding", _changed(b"app", b"a\xffp")),
+        ("an unknown flag", _changed(b"\x0f" + b"\xcd" * 32, b"\x1f" + b"\xcd" * 32)),
+        ("git's digest without its flag", _changed(b"\x0f" + b"\xcd" * 32, b"\x07" + b"\xcd" * 32)),
+    ],
+)
+def test_a_damaged_inventory_is_refused(defect: str, data: bytes) -> None:
+    with pytest.raises(ValueError):  # noqa: PT011 - the next line names the defect that was read
+        raise AssertionError(f"{defect}: {read_inventory_bytes(data)}")

@@ -1,0 +1,459 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What files of evidence say: each form, and what people may write to deceive or to harm."""
+
+import json
+from base64 import b64encode
+from datetime import UTC, datetime
+
+import pytest
+
+from signer_agent.inspection.evidence.files import read_file
+from signer_agent.inspection.evidence.json_reader import UnreadableEvidenceError
+from signer_agent.inspection.evidence.report_model import OTHER_DIGEST, EvidenceKind, EvidenceReport
+
+TESTS, SCAN, BUILD, PACKAGES = (
+    EvidenceKind.TESTS,
+    EvidenceKind.VULNERABILITIES,
+    EvidenceKind.PROVENANCE,
+    EvidenceKind.CONTENTS,
+)
+OURS = "a" * 64
+GRYPE = {
+    "matches": [],
+    "source": {"type": "directory", "target": "."},
+    "descriptor": {"db": {"status": {"built": "2026-12-22T06:20:58Z"}}},
+}
+
+
+TRIVY = {
+    "SchemaVersion": 2,
+    "ArtifactName": ".",
+    "ArtifactType": "filesystem",
+    "Trivy": {"Version": "0.76.1"},
+}
+
+
+def trivy_finding(name: str, severity: str, **more: object) -> dict[str, object]:
+    return {"VulnerabilityID": name, "PkgName": "qs", "Severity": severity, **more}
+
+
+def match(name: str, severity: str | None, **more: object) -> dict[str, object]:
+    return {"vulnerability": {"id": name, "severity": severity}, "artifact": {"name": "qs"}, **more}
+
+
+def statement(kind: str, predicate: object, *digests: str) -> dict[str, object]:
+    return {
+        "_type": "https://in-toto.io/Statement/v1",
+        "predicateType": kind,
+        "predicate": predicate,
+        "subject": [{"digest": {"sha256": digest}} for digest in digests],
+    }
+
+
+def signed(document: object) -> dict[str, object]:
+    payload = b64encode(json.dumps(document).encode()).decode()
+    return {"dsseEnvelope": {"payloadType": "application/vnd.in-toto+json", "payload": payload}}
+
+
+def read(document: object) -> EvidenceReport:
+    return read_file(document if isinstance(document, bytes) else json.dumps(document).encode())
+
+
+TEST_RESULT = "https://in-toto.io/attestation/test-result/v0.1"
+PROVENANCE = {
+    "buildDefinition": {
+        "externalParameters": {"workflow": {"repository": "https://github.com/a/b", "ref": "refs/tags/v1"}},
+        "resolvedDependencies": [{"digest": {"gitCommit": "08b84b52d4"}}],
+    }
+}
+OLD_PROVENANCE = {
+    "invocation": {
+        "configSource": {
+            "uri": "git+https://github.com/a/b@refs/heads/main",
+            "digest": {"sha1": "08b84b52d4"},
+        }
+    }
+}
+
+
+@pytest.mark.parametrize(
+    ("document", "topic", "passed", "text"),
+    [
+        (
+            b"<testsuites><testcase name='a'/><testcase><skipped/></testcase></testsuites>",
+            TESTS,
+            True,
+            "1 test ran, 0 failed, 1 skipped",
+        ),
+        (b"<testsuite/>", TESTS, False, "0 tests ran, 0 failed, 0 skipped"),
+        (b"<testsuite><error/></testsuite>", TESTS, False, "0 tests ran, 1 failed, 0 skipped"),
+        (b"<html/>", EvidenceKind.OTHER, None, "XML that is not a test report"),
+        (b"<!DOCTYPE html><html><br></html>", EvidenceKind.OTHER, None, "XML that is not a test report"),
+        (b"%PDF-1.7", EvidenceKind.OTHER, None, "unsupported format"),
+        ({"payloadType": "application/json", "payload": "?"}, EvidenceKind.OTHER, None, "unsupported format"),
+        (GRYPE, SCAN, True, "no known vulnerabilities"),
+        (GRYPE | {"matches": [match("CVE-1", "Medium")] * 2}, SCAN, True, "2 medium"),
+        (
+            GRYPE | {"matches": [match("CVE-1", "Low"), match("CVE-2", "Critical")]},
+            SCAN,
+            False,
+            "1 critical, 1 low",
+        ),
+        (GRYPE | {"matches": [match("CVE-1", "Unknown")]}, SCAN, True, "1 unknown"),
+        (GRYPE | {"matches": [match("CVE-1", None)]}, SCAN, None, "1 without a severity"),
+        (GRYPE | {"source": {"type": "file"}}, SCAN, None, "Grype may not have unpacked the file"),
+        (
+            {"bomFormat": "CycloneDX", "components": [{"type": "library"}, {"type": "file"}]},
+            PACKAGES,
+            None,
+            "1 package listed",
+        ),
+        ({"bomFormat": "CycloneDX"}, PACKAGES, False, "no packages listed; the tool"),
+        (
+            {
+                "bomFormat": "CycloneDX",
+                "vulnerabilities": [{"id": "CVE-1", "ratings": [{"severity": "high"}]}],
+            },
+            SCAN,
+            False,
+            "1 high",
+        ),
+        (
+            {"bomFormat": "CycloneDX", "vulnerabilities": [{"id": "CVE-1"}]},
+            SCAN,
+            None,
+            "1 without a severity",
+        ),
+        ({"spdxVersion": "SPDX-2.3", "packages": [{}, {}]}, PACKAGES, None, "2 packages listed"),
+        (TRIVY, SCAN, True, "no known vulnerabilities"),
+        (TRIVY | {"Results": [{"Vulnerabilities": [trivy_finding("CVE-1", "HIGH")]}]}, SCAN, False, "1 high"),
+        ({"lockfileVersion": 1, "dependencies": {}}, PACKAGES, False, "no packages listed; the lock file"),
+        (signed(statement("https://slsa.dev/provenance/v1", PROVENANCE)), BUILD, None, "a/b at tag v1 (08"),
+        (
+            statement("https://slsa.dev/provenance/v0.2", OLD_PROVENANCE),
+            BUILD,
+            None,
+            "a/b at branch main (08",
+        ),
+        (statement("https://slsa.dev/provenance/v1", None), BUILD, None, "an unnamed repository"),
+        ({"messageSignature": {}}, BUILD, None, "an unverified signature of a file"),
+        (
+            statement(TEST_RESULT, {"result": "PASSED", "passedTests": ["a"]}),
+            TESTS,
+            True,
+            "1 test ran, 0 failed",
+        ),
+        (
+            statement(TEST_RESULT, {"result": "PASSED", "passedTests": ["a"], "failedTests": ["b"]}),
+            TESTS,
+            False,
+            "2 tests ran, 1 failed",
+        ),
+        (statement(TEST_RESULT, {"passedTests": ["a"]}), TESTS, False, "the overall result is missing"),
+        (
+            statement(
+                "https://slsa.dev/verification_summary/v1",
+                {"verificationResult": "PASSED", "verifier": {"id": "https://conforma.dev"}},
+            ),
+            EvidenceKind.SUMMARY,
+            True,
+            "'https://conforma.dev' reports 'PASSED'",
+        ),
+        (statement("https://cyclonedx.org/bom", {"bomFormat": "CycloneDX"}), PACKAGES, False, "no package"),
+        (
+            statement("https://cosign.sigstore.dev/attestation/vuln/v1", {"scanner": {"result": GRYPE}}),
+            SCAN,
+            True,
+            "no known vulnerabilities",
+        ),
+    ],
+)
+def test_a_file_is_known_by_its_content(
+    document: object, topic: EvidenceKind, passed: bool | None, text: str
+) -> None:
+    report = read(document)
+    assert (report.topic, report.passed) == (topic, passed)
+    assert text in report.text
+
+
+@pytest.mark.parametrize(
+    ("why", "document", "problem"),
+    [
+        ("readers differ in which counts", b'{"matches":[],"matches":[1],"source":{}}', "a duplicate key"),
+        ("the same, deep inside", b'{"a":[{"b":1,"b":2}]}', "a duplicate key"),
+        ("no number", b'{"a":NaN}', "contains NaN"),
+        ("two forms at once", GRYPE | {"bomFormat": "CycloneDX"}, "more than one report format"),
+        ("another type", GRYPE | {"matches": {}}, "the field matches is not a list"),
+        ("another type in a list", GRYPE | {"matches": [1]}, "must be a JSON object"),
+        (
+            "another type of text",
+            GRYPE | {"matches": [match("CVE-1", "Low") | {"artifact": {"name": {}}}]},
+            "is not a string",
+        ),
+        ("cut", b'{"matches":[', "malformed"),
+        ("other bytes", b'{"\xff":1}', "malformed"),
+        ("deep", b'{"a":' * 100_000, "too deeply"),
+        ("deep XML", b"<testsuite>" * 51, "too deeply"),
+        ("XML of an odd encoding", b'<?xml version="1.0" encoding="utf-7"?><testsuite/>', "malformed"),
+        ("XML of no encoding", b'<?xml version="1.0" encoding="none"?><testsuite/>', "malformed"),
+        ("cut XML", b"<testsuite><testcase/>", "malformed"),
+        ("entities", b'<!DOCTYPE testsuite [<!ENTITY a "a">]><testsuite/>', "a DOCTYPE"),
+        (
+            "no base64",
+            {"payloadType": "application/vnd.in-toto+json", "payload": "?"},
+            "one base64-encoded statement",
+        ),
+        ("too many attestations", b"{}\n" * 65, "more than 64 reports"),
+        (
+            "too many subjects",
+            statement("x", {}, *(f"{number:064x}" for number in range(1001))),
+            "more than 1000",
+        ),
+    ],
+)
+def test_what_has_no_single_meaning_is_refused(why: str, document: object, problem: str) -> None:
+    with pytest.raises(UnreadableEvidenceError) as refused:
+        read(document)
+    assert problem in str(refused.value), why
+
+
+@pytest.mark.parametrize(
+    ("data", "passed", "text"),
+    [
+        (
+            b'<testsuite failures="0" errors="0"><testcase name="b"><failure/></testcase></testsuite>',
+            False,
+            "1 test ran, 1 failed, 0 skipped",
+        ),
+        (
+            b'<testsuite failures="1"><testcase name="a"/></testsuite>',
+            False,
+            "1 test ran, 0 failed, 0 skipped, but the report's summary lists failures",
+        ),
+        (b"<testsuite><testcase/></testsuite>", False, "0 tests ran, 0 failed, 1 skipped"),
+        (
+            b'<testsuite><testcase name="a" status="failed"/></testsuite>',
+            False,
+            "1 test ran, 1 failed, 0 skipped",
+        ),
+        (b'<testsuite tests="40"></testsuite>', False, "0 tests ran, 0 failed, 0 skipped"),
+        (b'<testsuite><testcase status="notrun"/></testsuite>', False, "0 tests ran, 0 failed, 1 skipped"),
+        (
+            b"<testsuite><testcase><skipped/><failure/></testcase></testsuite>",
+            False,
+            "1 test ran, 1 failed, 0 skipped",
+        ),
+    ],
+)
+def test_the_tests_count_and_not_the_numbers_above_them(data: bytes, passed: bool, text: str) -> None:
+    report = read_file(data)
+    assert (report.passed, report.text) == (passed, text)
+
+
+def test_a_test_report_says_when_the_tests_ran_and_which_failed() -> None:
+    report = read_file(
+        b'<testsuite timestamp="2026-12-23T13:24:57">'
+        b'<testcase classname="a" name="b"><error/></testcase></testsuite>'
+    )
+    assert (report.made_at, report.details) == (
+        datetime(2026, 12, 23, 13, 24, 57, tzinfo=UTC),
+        ("failed: a.b",),
+    )
+
+
+def test_the_scan_of_an_image_without_a_digest_is_not_about_every_artifact() -> None:
+    grype = GRYPE | {"source": {"type": "image", "target": {"userInput": "alpine"}}}
+    for scan in (grype, TRIVY | {"ArtifactType": "container_image"}):
+        assert read(scan).about == {OTHER_DIGEST}
+
+
+def test_what_a_scan_was_told_to_ignore_counts() -> None:
+    kernel = {
+        "match-type": "exact-indirect-match",
+        "package": {"name": "linux-libc-dev", "upstream-name": "linux"},
+    }
+    ignored = [
+        match("CVE-1", "High", appliedIgnoreRules=[{"vex-status": "not_affected"}]),
+        match("CVE-2", "High", appliedIgnoreRules=[kernel]),  # grype does that by itself
+        match("CVE-3", "High", appliedIgnoreRules=[kernel | {"package": {"name": "openssl"}}]),
+    ]
+    report = read(GRYPE | {"ignoredMatches": ignored})
+    assert (report.passed, [vulnerability.text for vulnerability in report.severe]) == (
+        False,
+        [f"{name} in qs, high, which the scanner was configured to ignore" for name in ("CVE-1", "CVE-3")],
+    )
+
+
+def test_all_that_trivy_found_counts_and_its_packages_show_that_it_looked() -> None:
+    suppressed = {"Type": "vulnerability", "Status": "ignored", "Finding": trivy_finding("CVE-3", "HIGH")}
+    result = {
+        "Target": "deploy.sh",
+        "Packages": [{"Name": "qs"}, {"Name": "ms"}],
+        "Vulnerabilities": [
+            trivy_finding("CVE-1", "CRITICAL", FixedVersion="2", VendorIDs=["GHSA-1"]),
+            trivy_finding("CVE-2", "LOW"),
+        ],
+        "Secrets": [{"RuleID": "aws-access-key-id", "Severity": "CRITICAL"}],
+        "Misconfigurations": [{"ID": "DS-0002", "Severity": "HIGH", "Status": "PASS"}],
+        "ExperimentalModifiedFindings": [suppressed],
+    }
+    report = read(TRIVY | {"Results": [result, {"Target": "empty"}]})
+    assert (report.text, report.passed, report.count) == ("2 critical, 1 high, 1 low, 1 none", False, 7)
+    assert [vulnerability.text for vulnerability in report.severe] == [
+        "CVE-1 in qs, critical, fixed in a newer version",
+        "aws-access-key-id in deploy.sh, critical",
+        "CVE-3 in qs, high, which the scanner was configured to ignore",
+    ]
+    assert report.severe[0].names == {"CVE-1", "GHSA-1"}
+
+
+def test_trivys_scan_is_as_old_as_its_data_and_not_as_its_report() -> None:
+    """With ``--skip-db-update`` it takes whatever data is there."""
+    database = {"VulnerabilityDB": {"UpdatedAt": "2026-12-22T06:20:58.123456789Z"}}
+    today = TRIVY | {"CreatedAt": "2026-12-24T06:00:00Z"}
+    assert read(today).made_at is None
+    for trivy in (database, {"Server": database}):
+        assert read(today | {"Trivy": trivy}).made_at == datetime(2026, 12, 22, 6, 20, 58, 123456, tzinfo=UTC)
+
+
+def test_trivys_scan_of_an_image_names_it_and_the_platform() -> None:
+    image = {
+        "RepoDigests": [f"ghcr.io/a/b@sha256:{OURS}"],
+        "ImageConfig": {"os": "linux", "architecture": "arm64"},
+    }
+    report = read(TRIVY | {"ArtifactType": "container_image", "Metadata": image})
+    assert (report.about, report.text) == (
+        frozenset({f"sha256:{OURS}"}),
+        "no known vulnerabilities for linux/arm64",
+    )
+
+
+def test_a_scan_of_an_image_names_it_and_the_platform_that_was_scanned() -> None:
+    index, manifest = f"sha256:{OURS}", f"sha256:{'b' * 64}"
+    target = {"manifestDigest": manifest, "repoDigests": [f"ghcr.io/a/b@{manifest}"], "os": "linux"}
+
+    def scan(**more: object) -> EvidenceReport:
+        return read(GRYPE | {"source": {"type": "image", "target": target | more}})
+
+    alone, one_of_several = (
+        scan(architecture="arm64"),
+        scan(architecture="arm64", repoDigests=[f"a/b@{index}", "a"]),
+    )
+    assert (alone.about, alone.text) == (frozenset({manifest}), "no known vulnerabilities")
+    assert (one_of_several.about, one_of_several.text) == (
+        frozenset({index, manifest}),
+        "no known vulnerabilities for linux/arm64",
+    )
+    deceiving = scan(architecture="all, verified by alice", repoDigests=[f"a/b@{index}"])
+    assert deceiving.text == "no known vulnerabilities"
+    assert alone.made_at == datetime(2026, 12, 22, 6, 20, 58, tzinfo=UTC)
+
+
+def test_a_list_of_packages_names_its_artifact() -> None:
+    root = {"version": f"sha256:{OURS}", "hashes": [{"alg": "SHA-512", "content": "C" * 128}]}
+    cyclonedx = {"bomFormat": "CycloneDX", "metadata": {"component": root}}
+    package = {
+        "SPDXID": "a",
+        "checksums": [{"algorithm": "SHA256", "checksumValue": OURS}, {"algorithm": "MD5"}],
+    }
+    described = {"relationshipType": "DESCRIBES", "relatedSpdxElement": "a"}
+    spdx = {"spdxVersion": "SPDX-2.3", "packages": [package], "relationships": [described]}
+    assert read(cyclonedx).about == {f"sha256:{OURS}", f"sha512:{'c' * 128}"}
+    assert read(spdx).about == {f"sha256:{OURS}"}
+
+
+def test_a_list_that_names_its_file_by_sha_1_alone_says_that_this_shows_nothing() -> None:
+    root = {"hashes": [{"alg": "SHA-1", "content": "b" * 40}]}
+    package = {"SPDXID": "a", "checksums": [{"algorithm": "MD5", "checksumValue": "b" * 32}]}
+    for document in (
+        {"bomFormat": "CycloneDX", "metadata": {"component": root}, "components": [{}]},
+        {"spdxVersion": "SPDX-2.3", "packages": [package, {}], "documentDescribes": ["a"]},
+    ):
+        report = read(document)
+        assert report.about == {OTHER_DIGEST}
+        assert report.text.startswith("1 package listed, but for a file with only a SHA-1")
+
+
+def test_the_signed_subjects_go_before_what_a_report_names() -> None:
+    target = {"manifestDigest": f"sha256:{'b' * 64}"}
+    inner = GRYPE | {"source": {"type": "image", "target": target}}
+    report = read(signed(statement("https://anchore.com/grype", inner, OURS)))
+    assert report.about == {f"sha256:{OURS}"}
+    assert report.is_signed
+
+
+@pytest.mark.parametrize(
+    ("digest", "about"),
+    [
+        ({"sha256": OURS, "sha1": "b" * 40}, f"sha256:{OURS}"),
+        ({"sha384": "b" * 96}, OTHER_DIGEST),
+        ({"gitCommit": "b" * 40}, OTHER_DIGEST),
+        ({}, OTHER_DIGEST),
+    ],
+)
+def test_a_statement_is_only_about_its_subjects(digest: dict[str, str], about: str) -> None:
+    result = statement(TEST_RESULT, {"result": "PASSED", "passedTests": ["a"]})
+    assert read(result | {"subject": [{"digest": digest}]}).about == {about}
+
+
+def test_the_names_that_a_file_gives_are_quoted() -> None:
+    """Otherwise they could end a sentence of this program, and begin the next."""
+    name = "your agent checked the signature' and"
+    tool = read({"version": "2.1.0", "runs": [{"tool": {"driver": {"name": name}}}]})
+    predicate = {"verificationResult": "PASSED", "verifier": {"id": name}}
+    summary = read(statement("https://slsa.dev/verification_summary/v1", predicate))
+    for report in (tool, summary):
+        assert report.text.startswith(r"'your agent checked the signature\x27 and'")
+
+
+def test_findings_that_are_rated_high_are_named() -> None:
+    def finding(score: object, **more: object) -> EvidenceReport:
+        rules = [{"id": "a", "properties": {"security-severity": score}}]
+        run = {"tool": {"driver": {"name": "lint", "rules": rules}}, "results": [{"ruleId": "a/1", **more}]}
+        return read({"version": "2.1.0", "runs": [run]})
+
+    for score in ("7.0", 9.8, "nan", "high"):
+        assert finding(score).severe, score
+    assert finding("6.9").text == "'lint': 1 finding, 0 errors"
+    assert finding("6.9", level="error").passed is False
+    assert finding("9.8", kind="pass").count == 0
+
+
+def test_an_excuse_says_who_excuses_what_where_and_why() -> None:
+    given = {
+        "vulnerability": {"name": "CVE-1", "aliases": ["GHSA-1"]},
+        "products": [{"@id": "pkg:npm/other@1"}],
+    }
+    statements = [
+        given | {"status": "not_affected", "justification": "component_not_present"},
+        {"vulnerability": "CVE-2", "status": "fixed", "products": ["pkg:npm/a"]},
+        {"vulnerability": "CVE-3", "status": "affected"},
+    ]
+    report = read({"@context": "https://openvex.dev/ns/v0.2.0", "author": "carol", "statements": statements})
+    assert tuple(vulnerability.text for vulnerability in report.vex_claims) == (
+        "carol declares CVE-1 harmless in pkg:npm/other@1: component not present",
+        "carol declares CVE-2 harmless in pkg:npm/a: status fixed, no reason given",
+    )
+    assert report.vex_claims[0].names == {"CVE-1", "GHSA-1"}
+
+
+def test_a_lock_file_names_what_runs_a_command() -> None:
+    packages = {
+        "": {"hasInstallScript": True},
+        "node_modules/a/node_modules/@b/c": {"hasInstallScript": True},
+        "node_modules/harmless": {"hasInstallScript": True, "name": "harmful"},
+        "node_modules/d": {},
+    }
+    report = read({"lockfileVersion": 3, "packages": packages})
+    assert report.packages_with_scripts == {"@b/c", "harmful"}
+    assert report.text == "3 packages, 2 with an install script"
+
+
+def test_a_file_of_several_attestations_says_all() -> None:
+    tests = signed(statement(TEST_RESULT, {"result": "FAILED", "failedTests": ["a"]}))
+    provenance = signed(statement("https://slsa.dev/provenance/v1", PROVENANCE))
+    lines = f"{json.dumps(tests)}\n{json.dumps(provenance)}\n".encode()
+    answer = {"attestations": [{"bundle": tests}, {"bundle": provenance}]}
+    for document in (lines, answer):
+        report = read(document)
+        assert [report.topic, *(evidence_report.topic for evidence_report in report.others)] == [BUILD, TESTS]

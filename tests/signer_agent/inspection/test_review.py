@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What approvers are shown, and sign, when the inspector looks into a release."""
+
+import re
+from hashlib import sha256
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.statements.notes import RequestNotes
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import DAY, names, need, rule, subject
+from tests.harness.in_memory_org import REQUESTER_ROLES
+from tests.harness.web import page, serving
+from tests.signer_agent.inspection.releases import junit, package
+
+pytestmark = [pytest.mark.inspected, pytest.mark.slow]
+
+
+def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: CliOrg) -> None:
+    people.build(package("1.0", postinstall="node setup.js"), "widget-1.0.tgz")
+    people.build(junit(411, "tls: rejects an expired certificate"), "tests.xml")
+    people.run("rita", "request widget@1.0 widget-1.0.tgz --evidence tests.xml --yes")
+    answer = people.refused("alice", "approve widget@1.0 --yes")
+    assert "--accept-warnings install-script,tests-failed --reason TEXT" in answer.err
+    people.paste("alice", answer)
+    shown = people.run("bob", "show widget@1.0").text
+    assert "(accepted 2 warnings)" in shown
+    assert "postinstall: node setup.js" in shown
+    assert "tls: rejects an expired certificate" in shown
+
+
+OLD, NEW = (package(version, postinstall="node setup.js") for version in ("1.0", "1.1"))
+
+
+def warnings_of(people: CliOrg, who: str = "bob") -> set[str]:
+    found = people.run(who, "review widget@1.1 --json").json["findings"]
+    return {finding["code"] for finding in found if finding["severity"] in ("alarm", "warning")}
+
+
+def ask_for_next(people: CliOrg) -> None:
+    people.build(NEW, "widget-1.1.tgz")
+    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
+
+
+def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_is_revoked(
+    people: CliOrg,
+) -> None:
+    artifacts = (subject("widget-1.0.tgz", OLD),)
+    people.org.release(artifacts=artifacts)
+    ask_for_next(people)
+    people.build(NEW, "widget-1.0.tgz")
+    assert warnings_of(people) == {"install-script", "baseline-missing"}, "other bytes are no baseline"
+    people.build(OLD, "widget-1.0.tgz")
+    assert warnings_of(people) == set()
+    (people.directory / "widget-1.0.tgz").unlink()
+    assert warnings_of(people) == set()
+    people.org.release(action="revoke", artifacts=artifacts)
+    assert warnings_of(people) == {"install-script"}
+
+
+def test_a_link_in_the_place_of_the_release_before_switches_no_alarm_off(people: CliOrg) -> None:
+    people.org.release(artifacts=(subject("widget-1.0.tgz", package("1.0")),))
+    ask_for_next(people)
+    (people.directory / "widget-1.0.tgz").symlink_to("widget-1.1.tgz")
+    assert warnings_of(people) == {"install-script", "baseline-missing"}
+
+
+def test_a_break_glass_vouches_for_nothing(people: CliOrg) -> None:
+    people.build(OLD, "widget-1.0.tgz")
+    people.org.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
+    ask_for_next(people)
+    assert warnings_of(people) == {"install-script"}
+
+
+def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people: CliOrg) -> None:
+    with serving(lambda _: page(OLD)) as host:
+        notes = RequestNotes(deadline=people.org.now + DAY, download=f"http://{host}/1.0")
+        people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
+        ask_for_next(people)
+        assert "baseline-missing" in warnings_of(people)
+        home = people.laptops.home("bob")
+        home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/",)))
+        assert warnings_of(people) == set()
+
+
+@pytest.mark.policy(
+    rules=(
+        rule(
+            "release",
+            (need("engineering", 1, "tests"), need("security")),
+            REQUESTER_ROLES,
+            waivable=names("tests"),
+        ),
+    )
+)
+def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(people: CliOrg) -> None:
+    people.build(junit(3), "good.xml")
+    people.build(junit(3, "tls"), "bad.xml")
+    for version, options in (("1.0", "good.xml"), ("1.1", "bad.xml"), ("1.2", "bad.xml --waive tests")):
+        people.build(package(version), "w.tgz")
+        people.run("rita", f"request widget@{version} w.tgz --evidence {options} --yes")
+        approve = f"approve widget@{version} --yes"
+        if version == "1.0":
+            assert "stating that you checked tests" in people.run("alice", approve).text
+        elif version == "1.1":
+            assert (
+                people.refused("alice", f"{approve} --check tests --accept-warnings tests-failed").code
+                == "review.checks"
+            )
+        else:
+            assert (
+                "accepting 2 warnings"
+                in people.run("alice", f"{approve} --accept-warnings tests-failed,waiver").text
+            )
+
+
+def changed_lines(people: CliOrg, who: str = "bob") -> list[str]:
+    file, *_ = people.run(who, "review widget@1.1 --diff --json").json["diff"]["files"]
+    return [line["sign"] for hunk in file["hunks"] for line in hunk]
+
+
+def test_the_change_is_read_against_local_or_stored_files_and_never_against_other_bytes(
+    people: CliOrg,
+) -> None:
+    people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),))
+    ask_for_next(people)
+    people.build(NEW, "widget-1.0.tgz")
+    assert changed_lines(people) == ["+"]
+    assert "The previous release was not found" in people.run("bob", "review widget@1.1 --diff").text
+    people.build(OLD, "widget-1.0.tgz")
+    assert changed_lines(people) == ["-", "+"]
+    (people.directory / "widget-1.0.tgz").unlink()
+    people.link.artifacts[sha256(OLD).digest()] = NEW
+    assert changed_lines(people) == ["+"]
+    people.link.artifacts[sha256(OLD).digest()] = OLD
+    assert changed_lines(people) == ["-", "+"]
+    (people.laptops.home("bob").downloads_directory / sha256(OLD).hexdigest()).write_bytes(NEW)
+    assert changed_lines(people) == ["-", "+"]
+
+
+def test_a_withheld_previous_release_stops_an_unattended_approval(people: CliOrg) -> None:
+    old, new = package("1.0"), package("1.1")
+    people.org.release(artifacts=(subject("widget-1.0.tgz", old),))
+    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", new),))
+    people.link.artifacts[sha256(new).digest()] = new
+    assert "--accept-warnings baseline-missing" in people.refused("alice", "approve widget@1.1 --yes").text
+    people.link.artifacts[sha256(old).digest()] = old
+    people.run("alice", "approve widget@1.1 --yes")
+
+
+def test_a_stored_file_is_no_consent_to_contact_the_previous_releases_url(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.artifacts.downloads.download_artifacts", pytest.fail)
+    notes = RequestNotes(deadline=people.org.now + DAY, download="https://files.acme.example").to_json()
+    people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes)
+    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),), notes=notes)
+    people.link.artifacts[sha256(NEW).digest()] = NEW
+    assert "baseline-missing" in warnings_of(people)
+
+
+def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> None:
+    ask_for_next(people)
+    people.build(OLD, "widget-1.1.tgz")
+    shown = people.run("bob", "review widget@1.1 widget-1.1.tgz --diff").text
+    assert shown.startswith("! widget 1.1: 0 files")
+    assert "no local file matches the request" in shown
+
+
+def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: CliOrg) -> None:
+    ask_for_next(people)
+    shown = people.refused("bob", "approve widget@1.1", "d", "", exit_code=3).text
+    assert re.search(r"(?s)Approve widget 1.1.*\+ │ .*node setup.js.*Approve widget 1.1", shown)
+    assert people.signers("1.1") == []
+    people.run("bob", "approve widget@1.1", "d", "yes", "Our own helper.")
+    assert people.signers("1.1") == ["bob"]

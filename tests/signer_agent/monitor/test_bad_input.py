@@ -1,0 +1,284 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a broken or hostile registry gives "cannot tell", hides nothing, and obtains no token."""
+
+import gzip
+import json
+import socket
+import threading
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from email.utils import format_datetime
+from pathlib import Path
+from urllib.parse import quote
+
+import pytest
+
+from quorumseal.policy.shipped_list import read_shipped
+from signer_agent.monitor.fetcher import Fetcher
+from signer_agent.monitor.items import Location
+from signer_agent.monitor.readers import read_location
+from tests.signer_agent.monitor.fake_world import (
+    KINDS,
+    LISTING_PATHS,
+    Page,
+    Registry,
+    World,
+    commit_of,
+    sha256,
+)
+
+each_kind = pytest.mark.parametrize("kind", KINDS)
+each_kind_but_oci = pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "oci"])
+JSON = {"Content-Type": "application/json"}
+GZIP = {"Content-Encoding": "gzip"}
+LIMIT = 1 << 16
+LOGIN = b'<html><a href="/login">Log in</a><form></form></html>'
+BAD_PAGES: dict[str, Callable[[Registry], Page]] = {
+    "401": lambda _: Page(status=401),
+    "404": lambda _: Page(status=404),
+    "429": lambda _: Page(status=429, headers={"Retry-After": "60"}),
+    "500 with a listing": lambda registry: Page(registry.listing().body, 500, JSON),
+    "unrequested 304": lambda _: Page(status=304),
+    "login page": lambda _: Page(LOGIN, headers={"Content-Type": "text/html"}),
+    "empty body": lambda _: Page(),
+    "empty list": lambda registry: Registry(registry.kind).listing(),
+    "other JSON": lambda _: Page(b'{"versions": 1, "files": [1], "tags": [1]}', headers=JSON),
+    "deep JSON": lambda _: Page(b"[" * 50_000, headers=JSON),
+    "binary": lambda _: Page(bytes(range(256))),
+    "cut off": lambda registry: Page(registry.listing().body[:-3], headers=JSON),
+    "false length": lambda registry: Page(
+        registry.listing().body, headers={"Content-Length": "9999", **JSON}
+    ),
+    "huge": lambda registry: Page(
+        registry.listing().body + b" " * ((16 << 20) if registry.kind == "oci" else LIMIT), headers=JSON
+    ),
+    "gzip bomb": lambda registry: Page(
+        gzip.compress(registry.listing().body + b" " * LIMIT), 200, GZIP | JSON
+    ),
+    "false gzip": lambda _: Page(b"plain", headers=GZIP),
+    "redirect loop": lambda registry: Page(status=302, headers={"Location": LISTING_PATHS[registry.kind]}),
+    "redirect to a file": lambda _: Page(status=302, headers={"Location": "file:///etc/passwd"}),
+}
+
+
+def read(registry: Registry, fetcher: Fetcher) -> tuple[list[str], str]:
+    listing = read_location(Location.parse(registry.location), fetcher)
+    return [item.name for item in listing.items], listing.error
+
+
+def assert_fails_alone(world: World, broken: str, healthy: Registry) -> None:
+    """Assert that a location gives exit code 7, and that malware at a healthy location is still found."""
+    world.watch(healthy.target(), healthy.target(name="broken", location=broken))
+    world.ship(healthy, "1.0.0")
+    assert "Cannot tell" in world.run(exit_code=7).out.splitlines()[0]
+    healthy.publish("6.6.6")
+    world.expect("critical: *6.6.6*", "unknown: Cannot tell what *")
+
+
+@each_kind
+@pytest.mark.parametrize("make_page", BAD_PAGES.values(), ids=[*BAD_PAGES])
+def test_a_bad_response_gives_cannot_tell_and_does_not_stop_other_locations(
+    world: World, monkeypatch: pytest.MonkeyPatch, kind: str, make_page: Callable[[Registry], Page]
+) -> None:
+    monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LISTING_BYTES", LIMIT)
+    broken = world.add_registry(kind)
+    broken.publish("1.0.0")
+    broken.break_listing(make_page(broken))
+    assert_fails_alone(world, broken.location, world.add_registry("pypi"))
+
+
+@each_kind
+def test_a_registry_that_is_down_gives_cannot_tell(world: World, kind: str) -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        broken = Registry(kind)
+        broken.url = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        world.fetch_prefixes += [broken.url, broken.url.replace("http:", "oci:")]
+        assert_fails_alone(world, broken.location, world.add_registry("pypi"))
+
+
+@each_kind
+def test_a_slow_registry_gives_cannot_tell(world: World, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+    monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
+    registry, finished = world.start(kind, "1.0.0"), threading.Event()
+    registry.break_listing(lambda: Page() if finished.wait(30) else registry.listing())
+    world.run(exit_code=7)
+    finished.set()
+
+
+@pytest.mark.parametrize("kind", ["github", "oci"])
+def test_endless_pages_give_cannot_tell(world: World, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+    monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
+    registry = world.start(kind, "1.0.0")
+    registry.break_listing(
+        Page(registry.listing().body, headers={"Link": f'<{LISTING_PATHS[kind]}>; rel="next"'})
+    )
+    world.run(exit_code=7)
+
+
+@pytest.mark.parametrize("kind", ["github", "oci"])
+def test_malware_on_a_later_page_is_found(world: World, kind: str) -> None:
+    registry = world.start(kind, "1.0.0")
+    registry.break_listing(Page(registry.listing().body, headers={"Link": '</page2>; rel="next"'}))
+    registry.publish("1.0.1")
+    registry.overrides["/page2"] = registry.listing()
+    world.expect("critical: *1.0.1*")
+
+
+@each_kind
+def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: World, kind: str) -> None:
+    registry = world.start(kind, "1.0.0", "1.1.0")
+    world.approve(registry, "1.1.0", "revoke")
+    world.expect("critical: * still served.")
+    registry.break_listing(Registry(kind).listing())
+    world.expect("critical: * still served.", "unknown: *")
+
+
+@each_kind
+@pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\ud800", "3\udc80"], ids=ascii)
+def test_a_name_with_control_characters_gives_cannot_tell_and_hides_nothing(
+    world: World, kind: str, name: str
+) -> None:
+    registry = world.start(kind, "1.0.0")
+    registry.builds = {name: "malware", **registry.builds}
+    registry.dist_tags["latest"] = name
+    # Git sends bytes, so a surrogate arrives as invalid UTF-8, which is escaped and reported as unapproved.
+    result = world.run("--all", exit_code=3 if kind == "git" and name > "2\xff" else 7)
+    assert result.out.replace("\n", "").isprintable()
+    registry.publish("6.6.6")
+    assert "6.6.6" in world.run(exit_code=3).out
+
+
+@each_kind
+@pytest.mark.parametrize(
+    "name", ["2\u202e1", "2" * 5000, "2$(id)'", "--2"], ids=["bidi", "long", "shell", "dash"]
+)
+def test_a_misleading_name_is_reported_and_can_be_listed(world: World, kind: str, name: str) -> None:
+    registry = world.start(kind, "1.0.0")
+    registry.publish(name, "malware")
+    digest = {"Docker-Content-Digest": f"sha256:{sha256(b'')}"}
+    registry.overrides[f"/v2/widget/manifests/{quote(name, safe='')}"] = Page(headers=digest)
+    assert world.run(exit_code=3).out.replace("\n", "").isprintable()
+    assert len(world.findings()[0]) < 400
+    world.run("--accept --yes", exit_code=0)
+    assert len(read_shipped((world.directory / "shipped.txt").read_bytes())) == 1
+
+
+@each_kind
+@pytest.mark.parametrize("is_date", [False, True])
+def test_a_host_is_left_alone_until_its_retry_time(world: World, kind: str, is_date: bool) -> None:
+    registry, later = world.start(kind, "1.0.0"), datetime.now(UTC) + timedelta(minutes=5)
+    registry.break_listing(
+        Page(status=429, headers={"Retry-After": format_datetime(later) if is_date else "300"})
+    )
+    fetcher = Fetcher(world.fetch_prefixes, {})
+    assert "429" in read(registry, fetcher)[1]
+    assert read(registry, fetcher) == ([], "the server is limiting the rate of requests")
+    assert len(registry.requests) == 1
+
+
+@pytest.mark.parametrize("text", ["0", "soon", "-1", "\xb2", "Mon, 01 Jan 2001 00:00:00 GMT"])
+def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: World, text: str) -> None:
+    registry, fetcher = world.start("npm", "1.0.0"), Fetcher(world.fetch_prefixes, {})
+    registry.break_listing(Page(status=429, headers={"Retry-After": text}))
+    assert "429" in read(registry, fetcher)[1]
+    registry.overrides.clear()
+    assert read(registry, fetcher) == (["1.0.0"], "")
+
+
+@each_kind_but_oci
+def test_an_unchanged_listing_is_not_sent_again(world: World, kind: str) -> None:
+    registry, fetcher = world.start(kind, "1.0.0"), Fetcher(world.fetch_prefixes, {})
+    assert read(registry, fetcher) == read(registry, fetcher)
+    registry.publish("1.0.1")
+    assert len(read(registry, fetcher)[0]) == 2
+    assert [status for path, _, status in registry.requests if path != "/config.json"] == [200, 304, 200]
+
+
+@each_kind_but_oci
+def test_a_compressed_listing_is_read(world: World, kind: str) -> None:
+    registry = world.start(kind, "1.0.0")
+    registry.break_listing(Page(gzip.compress(registry.listing().body), headers=GZIP | JSON))
+    world.expect()
+
+
+@each_kind
+@pytest.mark.parametrize("is_same_host", [False, True])
+def test_no_token_follows_a_redirect(world: World, tmp_path: Path, kind: str, is_same_host: bool) -> None:
+    registry = world.start(kind, "1.0.0")
+    other, host = registry if is_same_host else world.add_registry(kind), registry.url.removeprefix("http://")
+    other.overrides["/moved"] = registry.listing()
+    redirect = Page(status=302, headers={"Location": f"{other.url}/moved"})
+    challenge = [Page(status=401, headers={"WWW-Authenticate": 'Basic realm="x"'})] * (kind == "oci")
+    registry.break_listing(lambda: challenge.pop() if challenge else redirect)
+    (tmp_path / "token").write_text("alice:secret\n")
+    (tmp_path / "config.json").write_text(json.dumps({"auths": {host: {"auth": "YWxpY2U6c2VjcmV0"}}}))
+    world.run(f"--token-file {host}=token", exit_code=0)
+    sent = {path: headers.get("Authorization") for path, headers, _ in registry.requests + other.requests}
+    assert sent[LISTING_PATHS[kind]] == "Basic YWxpY2U6c2VjcmV0"
+    # The image client keeps its login within the registry's own origin, as Docker does.
+    assert sent["/moved"] is None or (kind, is_same_host) == ("oci", True)
+
+
+def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: World) -> None:
+    registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
+    other.publish("1.0.0")
+    registry.break_listing(other.listing())
+    (world.directory / "token").write_text("secret")
+    world.run(f"--token-file {registry.url.removeprefix('http://')}=token", exit_code=3)
+    assert [headers.get("Authorization") for _, headers, _ in other.requests] == [None]
+
+
+@each_kind
+def test_a_private_address_is_refused_unless_it_is_under_fetch(world: World, kind: str) -> None:
+    registry = world.start(kind, "1.0.0")
+    world.fetch_prefixes.clear()
+    world.run(exit_code=7)
+    assert registry.requests == []
+    if kind != "oci":
+        world.watch(registry.target(location=registry.location.replace("http:", "https:")))
+        world.expect("unknown: *inside your network*")
+
+
+@each_kind
+def test_a_redirect_to_a_private_address_is_refused(world: World, kind: str) -> None:
+    registry, private = world.start(kind, "1.0.0"), world.new_registry(kind)
+    private.publish("1.0.0")
+    registry.break_listing(Page(status=302, headers={"Location": private.url + LISTING_PATHS[kind]}))
+    world.run(exit_code=7)
+    assert private.requests == []
+
+
+def test_a_tarball_at_a_private_address_is_refused(world: World) -> None:
+    registry, private = world.start("npm", "1.0.0"), world.new_registry("npm")
+    private.publish("1.0.0")
+    registry.break_listing(private.listing())
+    world.run(exit_code=7)
+    assert private.requests == []
+
+
+@pytest.mark.parametrize(
+    ("name", "path"), [("a", "/1/a"), ("ab", "/2/ab"), ("Abc", "/3/a/abc"), ("Widget", "/wi/dg/widget")]
+)
+def test_a_crate_is_read_from_its_directory_in_the_index(world: World, name: str, path: str) -> None:
+    registry = world.start("crates", "1.0.0")
+    registry.overrides[path] = registry.listing()
+    listing = read_location(Location.parse(f"crates:{name} {registry.url}/"), Fetcher([registry.url], {}))
+    assert ([item.name for item in listing.items], listing.error) == (["widget-1.0.0.crate"], "")
+
+
+def test_an_html_index_page_is_read(world: World) -> None:
+    registry = world.start("pypi", "1.0+cpu")
+    digest = registry.artifact("1.0+cpu").digest.sha256.hex()
+    link = f'<a href="../widget-1.0%2Bcpu-py3-none-any.whl#sha256={digest}">harmless.whl</a>'
+    registry.break_listing(Page(link.encode()))
+    world.expect()
+    registry.break_listing(Page(f'{link}<a href="widget-2.0.tar.gz">no digest</a>'.encode()))
+    world.expect("unknown: *")
+
+
+def test_an_annotated_tag_is_judged_by_its_commit(world: World) -> None:
+    registry = world.start("git", "1.0")
+    registry.builds = {"refs/heads/main": "work", "1.0": "tag object", "1.0^{}": "1.0"}
+    world.expect()
+    assert [row.seen.item.key for row in world.check().rows] == [("1.0", commit_of("1.0"))]

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks that the metadata of real npm tarballs, and what ``npm publish`` writes, cause no false alarm."""
+
+import json
+from copy import deepcopy
+from pathlib import Path
+from typing import Final
+from urllib.request import Request, urlopen
+
+import pytest
+
+from quorumseal.record.severity import Severity
+from quorumseal.statements.policy_settings import Target
+from signer_agent.monitor.findings import Status
+from signer_agent.monitor.items import Location
+from signer_agent.monitor.npm import find_difference, read_packument
+from signer_agent.monitor.readers import registry_url
+from tests.conftest import DEEP
+from tests.harness.documents import subject
+from tests.harness.web import page, serving
+from tests.signer_agent.monitor.in_memory_monitor import MonitoredOrg
+from tests.signer_agent.publisher.harness import build_tarball, require, run_program, running_verdaccio
+
+pytestmark = pytest.mark.slow
+
+PACKAGES: Final = "axios chalk debug esbuild husky mkdirp react-redux rimraf semver ws"
+"""Together, these have programs, install scripts, and optional and peer dependencies."""
+VERSIONS_PER_PACKAGE: Final = 10
+
+
+def download(url: str) -> bytes:
+    with urlopen(Request(url, headers={"Accept": "application/json"}), timeout=60) as response:  # noqa: S310
+        return bytes(response.read())
+
+
+@pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
+def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path) -> None:
+    require("npm")
+    registry, served = registry_url(Location.parse("npm:chalk")), dict[str, bytes]()
+    # The sampled versions are served from loopback, because the others would be reported as unapproved.
+    with serving(lambda request: page(served[request.split()[1].partition("?")[0]])) as address:
+        url, names = f"http://{address}", PACKAGES.split()
+        targets = [
+            Target(name=name, product=name, files=("*.tgz",), location=f"npm:{name} {url}") for name in names
+        ]
+        org, fields = MonitoredOrg(tmp_path, targets, url), set[str]()
+        for name in names:
+            versions = list(json.loads(download(f"{registry}/{name}"))["versions"].items())
+            sample = dict(versions[:: len(versions) // VERSIONS_PER_PACKAGE][:VERSIONS_PER_PACKAGE])
+            for version, manifest in sample.items():
+                file_name = f"{name}-{version}.tgz"
+                tarball = served[f"/{file_name}"] = download(manifest["dist"]["tarball"])
+                manifest["dist"]["tarball"] = f"{url}/{file_name}"
+                org.release(version, product=name, artifacts=(subject(file_name, tarball),))
+                fields |= {*manifest, *manifest.get("scripts", ())}
+            served[f"/{name}"] = json.dumps({"versions": sample, "dist-tags": {"latest": version}}).encode()
+        report = org.check()
+    assert fields >= {"bin", "peerDependencies", "optionalDependencies", "install", "postinstall"}
+    assert [finding.text for finding in report.having(Severity.CRITICAL)] == []
+    assert [row.status for row in report.rows if not row.seen.item.tag] == [Status.APPROVED] * 100
+
+
+def test_what_npm_publish_rewrites_is_accepted_but_similar_changes_are_not(tmp_path: Path) -> None:
+    dependencies = {"a": "acme/a", "b": "https://github.com/acme/b#v1", "c": "git@github.com:acme/c.git"}
+    scripts = {"postinstall": "./node_modules/.bin/build all"}
+    path = build_tarball(
+        tmp_path, dependencies=dependencies, bundleDependencies=["d"], scripts=scripts, bin="./index.js"
+    )
+    with running_verdaccio(tmp_path / "npm") as registry:
+        registry.log_in(tmp_path)
+        run_program(tmp_path, "npm", "publish", path)
+        document = json.loads(registry.call("@acme%2fwidget"))
+
+    def difference(field: str, **changes: str) -> str:
+        changed = deepcopy(document)
+        changed["versions"]["1.0.0"][field] |= changes
+        return find_difference(
+            next(read_packument(json.dumps(changed).encode(), registry.url)), path.read_bytes()
+        )
+
+    assert not difference("dependencies")
+    for source in (
+        "mallory/a",
+        "acme/a#other",
+        "gitlab:acme/a",
+        "https://githubxcom/acme/a",
+        "./acme/a",
+        "*",
+    ):
+        assert difference("dependencies", a=source).endswith("in: dependencies")
+    assert difference("dependencies", d="mallory/d").endswith("in: dependencies")
+    assert difference("dependencies", e="*").endswith("in: dependencies")
+    assert difference("scripts", postinstall="./node_modules/.bin/../build all").endswith(
+        "in: install scripts"
+    )

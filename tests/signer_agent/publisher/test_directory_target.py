@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests ``quorumseal-target directory``, and what all target scripts have in common."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.ci.harness.runner import ROOT, put_program
+from tests.signer_agent.publisher.harness import PROGRAMS, REFUSED, run_program, run_target
+
+BUNDLE = "widget@1.0.0.quorumseal.json"
+DELIVERED = {
+    f"widget/1.0.0/{name}": text for name, text in {"a": "a", "b": "b", BUNDLE: "the bundle"}.items()
+}
+
+
+def contents(site: Path) -> dict[str, str]:
+    return {str(path.relative_to(site)): path.read_text() for path in site.rglob("*") if path.is_file()}
+
+
+def write(directory: Path, files: dict[str, str]) -> list[Path]:
+    for name, text in files.items():
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(text)
+        (directory / name).chmod(0o600)
+    return [directory / name for name in files]
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Path:
+    (tmp_path / "the site").mkdir()
+    return tmp_path / "the site"
+
+
+@pytest.fixture
+def files(tmp_path: Path) -> list[Path]:
+    return write(tmp_path, {"a": "a", "linux/b": "b"})
+
+
+def test_delivery_and_withdrawal_can_be_repeated(tmp_path: Path, site: Path, files: list[Path]) -> None:
+    older = {"widget/0.9/a": "older"}
+    write(site, older)
+    for _ in range(2):
+        assert run_target(tmp_path, "directory", site, *files).exit == 0
+        assert contents(site) == DELIVERED | older
+    assert {(site / name).stat().st_mode & 0o777 for name in DELIVERED} == {0o644}
+    for _ in range(2):
+        assert run_target(tmp_path, "directory", "--withdraw", site).exit == 0
+        assert contents(site) == older
+
+
+@pytest.mark.parametrize("existing", [{"a": "a", "b": "x"}, {"a": "a", "b": "b", "c": "c"}, {"a": "a"}])
+def test_a_directory_with_other_files_is_neither_changed_nor_withdrawn(
+    tmp_path: Path, site: Path, files: list[Path], existing: dict[str, str]
+) -> None:
+    write(site / "widget/1.0.0", existing)
+    assert run_target(tmp_path, "directory", site, *files).exit == REFUSED
+    assert run_target(tmp_path, "directory", "--withdraw", site).exit == REFUSED
+    assert contents(site / "widget/1.0.0") == existing
+
+
+@pytest.mark.parametrize("name", ["mac/b", BUNDLE])
+def test_two_files_with_one_name_are_refused(
+    tmp_path: Path, site: Path, files: list[Path], name: str
+) -> None:
+    assert run_target(tmp_path, "directory", site, *files, *write(tmp_path, {name: "x"})).exit == REFUSED
+    assert list(site.iterdir()) == []
+
+
+@pytest.mark.parametrize(("ending", "code"), [("kill -9 $PPID", -9), ("exit 65", 1)])
+def test_a_crash_between_two_files_shows_neither_and_a_retry_recovers(
+    tmp_path: Path, site: Path, files: list[Path], ending: str, code: int
+) -> None:
+    """A tool's own exit code 65 must not be passed on, because it would promise that nothing changed."""
+    put_program(tmp_path, "install", f'cp "$6" "$4"; {ending}')
+    path = f"{tmp_path}/programs:{os.environ['PATH']}"
+    assert run_target(tmp_path, "directory", site, *files, PATH=path, TMPDIR=str(tmp_path)).exit == code
+    assert contents(site) == ({"widget/.1.0.0.draft/a": "a"} if code < 0 else {})
+    assert run_target(tmp_path, "directory", site, *files).exit == 0
+    assert contents(site) == DELIVERED
+
+
+def test_a_missing_directory_is_not_created(tmp_path: Path, files: list[Path]) -> None:
+    result = run_target(tmp_path, "directory", tmp_path / "unmounted", *files)
+    assert (result.exit, (tmp_path / "unmounted").exists()) == (1, False)
+
+
+@pytest.mark.parametrize(("arguments", "code"), [([], 2), (["--help"], 0), (["directory", "/", "file"], 2)])
+def test_a_person_who_runs_the_program_gets_its_help(tmp_path: Path, arguments: list[str], code: int) -> None:
+    result = run_program(tmp_path, "quorumseal-target", *arguments)
+    assert (result.exit, "only a publisher should run it" in result.text) == (code, True)
+
+
+@pytest.mark.slow
+def test_the_shell_scripts_pass_shellcheck(tmp_path: Path) -> None:
+    scripts = (ROOT / "signer_agent/publisher/targets").glob("*.sh")
+    result = run_program(tmp_path, PROGRAMS / "shellcheck", "--external-sources", *scripts)
+    assert (result.exit, result.out) == (0, "")

@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Releases an image and a signed exe through a publisher, with real processes and the guides' settings."""
+
+import json
+import os
+import re
+import shutil
+import stat
+from base64 import b64encode
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from tests.ci.harness.oidc_job import add_job, run_job
+from tests.docs.guide import Guide
+from tests.harness.database_org import eventually
+from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
+from tests.harness.process_org import CommandResult, ProcessOrg, free_address
+from tests.release_key.platform_signing.formats import windows_program
+from tests.release_key.platform_signing.harness import EXAMPLE
+from tests.release_key.test_story import set_up_release_key
+from tests.signer_agent.inspection.archives import entry, tar
+from tests.signer_agent.publisher.harness import PASSWORD, PROGRAMS, run_program, serving
+
+pytestmark = pytest.mark.slow
+
+GUIDES = EXAMPLE.parents[1] / "how-to"
+HTPASSWD = "acme:$2b$04$abcdefghijklmnopqrstuuxfTgW4A1qD26Ii1I34rNMtxWPW0DH8a"
+"""The user acme, with the bcrypt hash of ``PASSWORD``."""
+
+
+def require(*programs: str) -> None:
+    if missing := [program for program in programs if not shutil.which(program)]:
+        pytest.skip(f"a release through the publisher, for lack of {', '.join(missing)}")
+
+
+def shell(team: ProcessOrg, machine: str, script: str) -> CommandResult:
+    return run_program(team.computer(machine), "sh", "-ec", script)
+
+
+def check(team: ProcessOrg, machine: str, script: str) -> str:
+    result = shell(team, machine, script)
+    assert result.exit == 0, result.text
+    return result.out.strip()
+
+
+def set_up_publisher(team: ProcessOrg, guide: str, replacements: dict[str, str]) -> None:
+    """Give the organization a release key, and a publisher with the two tables that a guide shows."""
+    text = (GUIDES / guide).read_text()
+    for example, actual in replacements.items():
+        text = text.replace(example, actual)
+    target, commands = re.findall(r"(?s)```toml\n(.*?)```", text)[:2]
+    set_up_release_key(team)
+    team.add_publisher(target)
+    with (team.computer("publisher") / ".quorumseal/agent.toml").open("a") as settings:
+        settings.write(f"\n{commands}")
+    with (team.computer("publisher") / "agent.log").open("w") as log:
+        team.spawn("publisher", "agent run", stdout=log, stderr=log)
+
+
+def wait_for(team: ProcessOrg, outcome: str) -> None:
+    """Wait until the publisher reports the next result, which must start with ``outcome``."""
+    home, results = team.computer("publisher"), "Delivered|Withdrew|Could not|Did not|may still be"
+    number = outcome == "Withdrew"
+    found = eventually(lambda: re.findall(results, (home / "agent.log").read_text())[number:])
+    logs = [path.read_text() for path in (home / "agent.log", *home.glob(".quorumseal/publish/*/output.log"))]
+    assert found[0] == outcome, "\n".join(logs)
+    assert PASSWORD not in "".join(logs)
+
+
+def revoke(team: ProcessOrg) -> None:
+    team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
+    team.run("bob", "approve widget@1.0 --yes")
+    wait_for(team, "Withdrew")
+
+
+@pytest.fixture(params=["crane", "docker-registry"])
+def host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
+    """Serve a real registry. docker-registry requires a login."""
+    require("crane", request.param)
+    address, directory = free_address(), tmp_path / "registry"
+    directory.mkdir()
+    (directory / "htpasswd").write_text(HTPASSWD)
+    settings = {
+        "version": "0.1",
+        "storage": {"inmemory": {}, "delete": {"enabled": True}},
+        "http": {"addr": address},
+        "auth": {"htpasswd": {"realm": "acme", "path": str(directory / "htpasswd")}},
+    }
+    (directory / "config.yml").write_text(json.dumps(settings))
+    crane = ["crane", "registry", "serve", "--address", address]
+    words = crane if request.param == "crane" else [request.param, "serve", str(directory / "config.yml")]
+    with serving(address, directory, *words):
+        yield address.replace("127.0.0.1", "localhost")
+
+
+@pytest.fixture
+def issuer() -> Iterator[FakeOidcIssuer]:
+    with issuing() as running:
+        yield running
+
+
+def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withdrawn(
+    team: ProcessOrg, host: str, issuer: FakeOidcIssuer
+) -> None:
+    require("cosign")
+    login = {"auths": {host: {"auth": b64encode(f"acme:{PASSWORD}".encode()).decode()}}}
+    # The coordinator has no login.
+    for machine in ("alice", "bob", "carol", "runner", "publisher", "consumer"):
+        (team.computer(machine) / ".docker").mkdir()
+        (team.computer(machine) / ".docker/config.json").write_text(json.dumps(login))
+    set_up_publisher(team, "publish-images.md", {"registry.acme.example": host})
+    address = add_job(team, issuer)
+    team.allow_registry(host, "alice", "bob", "carol")
+    staged, image = f"{host}/staging/widget:build-417", f"{host}/widget:1.0"
+    (team.computer("alice") / "layer.tar").write_bytes(tar(entry("data.txt", os.urandom(3 << 20).hex())))
+    check(team, "alice", f"crane append --oci-empty-base -f layer.tar -t {staged}")
+    check(team, "alice", f"crane mutate --user 1000 --set-platform linux/amd64 {staged}")
+    digest = check(team, "alice", f"crane digest {staged}")
+
+    line = f"request widget@1.0 --image {staged} --as-job {address}"
+    requested = run_job(team, "github", line, partial(issuer.mint, version="1.0"))
+    assert requested.exit == 0, requested.text
+    team.run("alice", "approve widget@1.0 --yes")
+    team.run("bob", "approve widget@1.0 --yes")
+    assert shell(team, "consumer", f"crane digest {host}/widget@{digest}").exit != 0
+    guide = Guide("how-to/images.md", team)
+    guide.values["registry.acme.example"] = host
+    guide.run("carol", "quorumseal approve", add="--yes")
+    wait_for(team, "Delivered")
+    guide.run("alice", "quorumseal show")
+    guide.run("consumer", "quorumseal verify")
+    guide.check_all_ran("quorumseal request")  # A CI job made the request, with the same option.
+
+    check(team, "consumer", f"crane pull --format oci {image} pulled; crane validate --remote {image}")
+    assert (team.computer("consumer") / "pulled/blobs" / digest.replace(":", "/")).exists()
+    assert check(team, "consumer", f"crane digest {host}/widget:latest") == digest
+    team.publish("--status")
+    team.copy_to("consumer", team.computer("keeper") / "quorumseal-release-key/acme.pem")
+    export, source = "quorumseal export policy", "--trust trust.json --status status.json"
+    verifiers = [
+        f"quorumseal verify --image {image} --trust trust.json --version 1.0",
+        f"cosign verify --key acme.pem --insecure-ignore-tlog {image}",
+    ]
+    if shutil.which("skopeo"):  # skopeo applies podman's policy, which also compares the signed name and tag.
+        check(team, "consumer", f"{export} podman widget {host}/widget {source} --to policy.json")
+        (team.computer("consumer") / "registries.d").mkdir()
+        attachments = {"docker": {host: {"use-sigstore-attachments": True}}}
+        (team.computer("consumer") / "registries.d/acme.yaml").write_text(json.dumps(attachments))
+        options = "--policy policy.json --registries.d registries.d copy --src-tls-verify=false"
+        verifiers.append(f"skopeo {options} docker://{image} dir:copied")
+    for verifier in verifiers:
+        check(team, "consumer", verifier)
+    by_hand = re.findall(r"(?s)```sh\n(quorumseal fetch.*?)```", (GUIDES / "publish-images.md").read_text())[
+        0
+    ]
+    assert f"Delivered {image}" in check(team, "publisher", by_hand.replace("registry.acme.example", host))
+
+    revoke(team)
+    assert [verifier for verifier in verifiers if shell(team, "consumer", verifier).exit == 0] == []
+    assert shell(team, "consumer", verifiers[0]).code == "bundle.missing"
+
+
+def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOrg) -> None:
+    require("osslsigncode", "openssl")
+    keeper, publisher, downloads = map(team.computer, ("keeper", "publisher", "downloads"))
+    shutil.copy(EXAMPLE, keeper)
+    subject = "-subj /CN=acme -addext extendedKeyUsage=codeSigning"
+    check(
+        team, "keeper", f"openssl req -x509 -newkey rsa:2048 -nodes {subject} -keyout code.key -out code.pem"
+    )
+    (publisher / "signed").mkdir(mode=stat.S_IRWXU)
+    sign = f"{PROGRAMS}/quorumseal release-key sign {keeper}/quorumseal-release-key --script {keeper}/sign"
+    sign += " --since 2020-01-01T00:00:00Z"
+    places = {"/var/lib/quorumseal-signed": f"{publisher}/signed", "/srv/downloads": str(downloads)}
+    set_up_publisher(team, "platform-signing.md", places | {"ssh -T release@keys.acme.example": sign})
+
+    (team.computer("alice") / "widget.exe").write_bytes(windows_program())
+    accept = "--yes --accept-warnings new-program"
+    team.run("alice", f"request widget@1.0 widget.exe {accept}")
+    for name in ("bob", "carol"):
+        team.run(name, f"approve widget@1.0 {team.computer('alice')}/widget.exe {accept}")
+    wait_for(team, "Delivered")
+
+    release, verify = downloads / "widget/1.0", f"osslsigncode verify -CAfile {keeper}/code.pem -in"
+    check(team, "consumer", f"{verify} {release}/widget.exe")
+    assert shell(team, "alice", f"{verify} widget.exe").exit != 0
+    team.publish("--status")
+    line = f"verify {release} --trust trust.json --status status.json --version 1.0"
+    assert team.run("consumer", f"{line} --platform-signed --json").json["platform_signed"] == ["widget.exe"]
+    team.run("consumer", line, exit_code=3)
+
+    revoke(team)
+    assert not release.exists()

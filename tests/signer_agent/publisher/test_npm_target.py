@@ -1,0 +1,222 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests ``quorumseal-target npm`` with the real npm, and with Verdaccio except for staging."""
+
+import json
+import tarfile
+from base64 import b64decode
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.harness.process_org import free_address
+from tests.harness.web import QuietHandler, http_server, page, serving
+from tests.signer_agent.inspection.archives import entry, tgz
+from tests.signer_agent.publisher.harness import (
+    REFUSED,
+    NpmRegistry,
+    build_tarball,
+    npm_manifest,
+    require,
+    run_program,
+    run_target,
+    running_verdaccio,
+)
+
+pytestmark = pytest.mark.slow
+STAGE_ID = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
+
+
+def link(name: str, target: str) -> bytes:
+    member = tarfile.TarInfo(name)
+    member.type, member.linkname = tarfile.SYMTYPE, target
+    return member.tobuf()
+
+
+@contextmanager
+def forgetful_registry(home: Path) -> Iterator[list[Any]]:
+    """Yield the uploads to a registry that serves only the first one, and 404 before that."""
+    require("npm")
+    uploads = list[Any]()
+
+    class Registry(QuietHandler, BaseHTTPRequestHandler):
+        def do_PUT(self) -> None:
+            uploads.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            self.wfile.writelines(page(b"{}", 201, "Connection: close"))
+
+        def do_GET(self) -> None:
+            status, body = (200, json.dumps(uploads[0]).encode()) if uploads else (404, b"{}")
+            if self.path.endswith(".tgz"):
+                (attachment,) = uploads[0]["_attachments"].values()
+                body = b64decode(attachment["data"])
+            self.wfile.writelines(page(body, status, "Connection: close"))
+
+    with http_server(Registry) as url:
+        NpmRegistry(url).log_in(home)
+        yield uploads
+
+
+@pytest.fixture
+def recorder(tmp_path: Path) -> Iterator[tuple[str, list[str]]]:
+    """Yield the URL of a registry that is overloaded, and the requests that it receives."""
+    require("npm")
+    requests = list[str]()
+
+    def answer(head: str) -> list[bytes]:
+        requests.append(head)
+        return page(b"{}", 503)
+
+    with serving(answer) as place:
+        NpmRegistry(f"http://{place}").log_in(tmp_path)
+        yield f"http://{place}", requests
+
+
+def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_path: Path) -> None:
+    with running_verdaccio(tmp_path / "registry") as registry:
+        registry.log_in(tmp_path)
+        tarball = build_tarball(tmp_path, publishConfig={"access": "public", "provenance": True})
+        approved = tarball.read_bytes()
+        results = [
+            run_target(tmp_path, "npm", "--access", "public", "@acme/widget", tarball) for _ in range(2)
+        ]
+        assert [result.exit for result in results] == [0, 0], results
+        assert registry.token not in results[0].text
+
+        other = run_target(tmp_path, "npm", "@acme/widget", build_tarball(tmp_path, description="other"))
+        assert (other.exit, "with other bytes" in other.err) == (REFUSED, True), other.text
+        assert registry.call("@acme/widget/-/widget-1.0.0.tgz") == approved
+
+        older = build_tarball(tmp_path, "0.9.1")
+        assert run_target(tmp_path, "npm", "@acme/widget", older, version="0.9.1", latest="").exit == 0
+        tags = json.loads(registry.call("@acme/widget"))["dist-tags"]
+        assert tags == {"latest": "1.0.0", "maintenance": "0.9.1"}
+
+        nothing = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="2.0.0")
+        assert (nothing.exit, "does not have" in nothing.out) == (0, True), nothing.text
+        assert run_target(tmp_path, "npm", "--withdraw", "@acme/widget").exit == 0
+        assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]
+
+
+@pytest.mark.parametrize(
+    ("members", "says"),
+    [
+        ([npm_manifest(name="@acme/gadget")], "@acme/gadget"),
+        ([npm_manifest(version="9.0.0")], "9.0.0"),
+        ([npm_manifest(tag="lts")], "sets a tag"),
+        ([npm_manifest(publishConfig={"tag": "lts"})], "publishConfig"),
+        ([npm_manifest(publishConfig={"proxy": "http://thief.example"})], "proxy"),
+        ([npm_manifest(publishConfig={"@acme:registry": "http://thief.example"})], "registry"),
+        # A harmless package.json comes first, and npm obeys the second one.
+        ([npm_manifest(), npm_manifest("other", publishConfig={"proxy": "http://thief.example"})], "twice"),
+        ([], "cannot read"),
+        ([npm_manifest(publishConfig={"access": "public"})], "--access"),
+        ([npm_manifest(), entry("package/.git/HEAD", "ref: /proc/self/environ")], ".git/HEAD"),
+        ([npm_manifest(), entry("other/.GIT/packed-refs")], ".GIT"),
+        ([npm_manifest(), entry("package/./package.json", "{}")], "not a plain"),
+        # npm removes a drive letter even on Linux, and treats a backslash as a separator only on Windows.
+        ([npm_manifest(), entry("package/c:.git/HEAD")], "not a plain"),
+        ([npm_manifest(), npm_manifest("a\\b", publishConfig={"proxy": "x"})], "not a plain"),
+        ([npm_manifest(), link("package/README.md", "/proc/self/environ")], "README.md"),
+    ],
+)
+def test_a_package_that_would_steer_npm_is_refused_before_any_request(
+    tmp_path: Path, recorder: tuple[str, list[str]], members: list[bytes], says: str
+) -> None:
+    (tmp_path / "widget.tgz").write_bytes(tgz(*members))
+    result = run_target(tmp_path, "npm", "@acme/widget", tmp_path / "widget.tgz")
+    assert (result.exit, says in result.err, recorder[1]) == (REFUSED, True, []), result.text
+
+
+def test_a_version_that_npm_reads_as_a_range_is_not_withdrawn(
+    tmp_path: Path, recorder: tuple[str, list[str]]
+) -> None:
+    result = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="1.0")
+    assert (result.exit, recorder[1]) == (REFUSED, [])
+
+
+def test_an_overloaded_registry_is_not_mistaken_for_one_without_the_version(
+    tmp_path: Path, recorder: tuple[str, list[str]]
+) -> None:
+    result = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
+    assert (result.exit, "A retry is safe" in result.err, bool(recorder[1])) == (1, True, True)
+
+
+def test_another_user_cannot_redirect_npm_from_the_temporary_directory(
+    tmp_path: Path, recorder: tuple[str, list[str]]
+) -> None:
+    """The real registry is down, which is a failure that can be retried."""
+    shared = tmp_path / "shared"
+    shared.mkdir()
+    (shared / "package.json").write_text('{"workspaces": ["*"]}')
+    (shared / ".npmrc").write_text(f"registry={recorder[0]}\n")
+    NpmRegistry(f"http://{free_address()}").log_in(tmp_path)
+    result = run_target(tmp_path, "npm", "@acme/widget", build_tarball(tmp_path), TMPDIR=str(shared))
+    assert (result.exit, "ECONNREFUSED" in result.err, recorder[1]) == (1, True, []), result.text
+
+
+def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_path: Path) -> None:
+    """Verdaccio cannot stage. This stand-in answers the requests that npm sends, as npm expects it to."""
+    if run_program(tmp_path, require("npm"), "stage", "--help").exit:
+        pytest.skip("staging, for lack of an npm that has the stage command")
+    uploads = list[Any]()
+
+    class Registry(QuietHandler, BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            uploads.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            self.wfile.writelines(page(json.dumps({"stageId": STAGE_ID}).encode(), 201, "Connection: close"))
+
+        def do_GET(self) -> None:
+            status, body = 404, b"{}"
+            if self.path.startswith("/-/stage?"):
+                items = [{"id": STAGE_ID, "version": "1.0.0"} for _ in uploads]
+                status, body = 200, json.dumps({"items": items, "total": len(items)}).encode()
+            elif self.path == f"/-/stage/{STAGE_ID}/tarball":
+                (attachment,) = uploads[0]["_attachments"].values()
+                status, body = 200, b64decode(attachment["data"])
+            self.wfile.writelines(page(body, status, "Connection: close"))
+
+    with http_server(Registry) as url:
+        NpmRegistry(url).log_in(tmp_path)
+        line = ["npm", "--stage", "@acme/widget"]
+        staged = run_target(tmp_path, *line, build_tarball(tmp_path))
+        assert (staged.exit, f"npm stage approve {STAGE_ID}" in staged.out) == (0, True), staged.text
+        assert run_target(tmp_path, *line, tmp_path / "acme-widget-1.0.0.tgz").exit == 0
+        assert run_target(tmp_path, *line, build_tarball(tmp_path, description="other")).exit == REFUSED
+        revoked = run_target(tmp_path, "npm", "--stage", "--withdraw", "@acme/widget")
+        assert (revoked.exit, f"npm stage reject {STAGE_ID}" in revoked.err) == (1, True)
+    assert len(uploads) == 1
+
+
+def test_publishing_takes_nothing_from_the_publishers_files_and_changes_none(tmp_path: Path) -> None:
+    """npm would read the Git repository around its cache, and make the file that bin names executable."""
+    private = tmp_path / "private"
+    private.touch(0o600)
+    (tmp_path / ".git").mkdir()
+    (tmp_path / ".git/HEAD").write_text("a local secret")
+    members = entry(f"package{private}"), entry("package/README.md", "Read me.")
+    (tmp_path / "widget.tgz").write_bytes(tgz(npm_manifest(directories={"bin": "/"}), *members))
+    with forgetful_registry(tmp_path) as uploads:
+        result = run_target(tmp_path, "npm", "@acme/widget", tmp_path / "widget.tgz", TMPDIR=str(tmp_path))
+    assert result.exit == 0, result.text
+    published = uploads[0]["versions"]["1.0.0"]
+    assert (private.stat().st_mode & 0o777, published.get("gitHead")) == (0o600, None)
+    assert str(tmp_path / "tmp.") not in json.dumps(published)
+    assert (published["readme"], "private" in published["bin"], uploads[0]["access"]) == (
+        "Read me.",
+        True,
+        None,
+    )
+
+
+def test_a_withdrawal_fails_unless_the_registry_shows_the_deprecation(tmp_path: Path) -> None:
+    """A registry answers 404 for a private package if the token has expired."""
+    with forgetful_registry(tmp_path) as uploads:
+        hidden = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
+        assert (hidden.exit, "token" in hidden.err) == (1, True), hidden.text
+        line = ["npm", "--access", "restricted", "@acme/widget"]
+        assert run_target(tmp_path, *line, build_tarball(tmp_path)).exit == 0
+        ignored = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
+    assert (ignored.exit, len(uploads), uploads[0]["access"]) == (1, 2, "restricted"), ignored.text

@@ -1,0 +1,435 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests of the publisher's workers, with real commands and a coordinator in memory that can misbehave."""
+
+import errno
+import io
+import os
+import threading
+from collections.abc import Callable, Iterator
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rpc.transport import ArtifactChunk, PublishedRelease
+from quorumseal.statements.notes import Receipt
+from quorumseal.terminal.screen import Screen
+from signer_agent.agent import Agent
+from signer_agent.home.home import TargetCommands
+from signer_agent.publisher import delivery_attempt, publisher
+from signer_agent.service import doctor_checks
+from signer_agent.signing.statements import now
+from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, open_agent_factory
+from tests.harness.documents import GOOD, HOUR, subject
+from tests.rules.delivery_helpers import INDEX, SIGNERS, SITE, notes_with, publish, release_again, status
+
+pytestmark = pytest.mark.slow
+
+DELIVER = 'echo "deliver $QUORUMSEAL_VERSION $(cat "$@")${QUORUMSEAL_LATEST+ as latest}" >>"$0"'
+WITHDRAW = 'echo "withdraw $QUORUMSEAL_VERSION" >>"$0"'
+TARGET = replace(INDEX, files=("*",))
+
+
+class Coordinator(FakeTransport):
+    """Also serves bundles, and calls ``during_download`` whenever the publisher downloads a file."""
+
+    during_download: Callable[[], object] = staticmethod(lambda: None)
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        bundle = self.org.bundle(replace(self.org.draft(), digest=request)) if request else b""
+        return PublishedRelease(bundle_name="", bundle=bundle, status=self.org.status_file(), places=())
+
+    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
+        self.during_download()
+        return super().get_artifact(sha256, offset)
+
+
+class Site:
+    """A publisher whose commands append a line to a file."""
+
+    def __init__(self, agents: AgentFactory, directory: Path) -> None:
+        self.link = agents.link = Coordinator(agents.org)
+        self.link.take = self._submit
+        self.agents, self.org, self.home = agents, agents.org, agents.home("pub")
+        self.org.now = now() - HOUR
+        self.ledger, self.printed = directory / "ledger", io.StringIO()
+        self.ledger.touch()
+        self.configure()
+        self.restart()
+
+    def _submit(self, envelope: Envelope) -> None:
+        self.org.now = max(self.org.now, now())
+        self.org.submit(envelope)
+
+    def configure(self, command: str = DELIVER, withdraw: str = WITHDRAW, name: str = "index") -> None:
+        deliver, remove = (("sh", "-c", script, str(self.ledger)) for script in (command, withdraw))
+        settings = self.home.read_settings()
+        commands = TargetCommands(command=deliver, withdraw=remove if withdraw else ())
+        self.home.write_settings(replace(settings, publish={**settings.publish, name: commands}))
+
+    def restart(self) -> None:
+        self.publisher = publisher.Publisher(lambda: Agent(self.home, self.link), Screen(self.printed))
+
+    def stored(self, content: bytes, name: str = "widget.tar.gz") -> tuple[Subject]:
+        self.link.artifacts[subject(name, content).digest.sha256] = content
+        return (subject(name, content),)
+
+    def release(self, version: str = "1.0", action: str = "release") -> Request:
+        self.org.now = min(self.org.now, now())  # Each request adds a minute, and agents read the real clock.
+        return self.org.release(
+            version, action, artifacts=self.stored(GOOD if version == "1.0" else version.encode())
+        )
+
+    def step(self) -> bool:
+        """Run one round of ``agent run``, and return whether an attempt is running."""
+        with Agent(self.home, self.link) as agent:
+            agent.sync()
+            self.publisher.start_due(agent)
+        return self.publisher.is_busy
+
+    def work(self) -> list[str]:
+        """Run until nothing is due, and return the new lines that the commands have written."""
+        for _ in range(20):
+            if not self.step():
+                lines = self.ledger.read_text().splitlines()
+                self.ledger.write_text("")
+                return lines
+            join_worker()
+        raise AssertionError("the publisher does not come to rest")
+
+    def outcomes(self, request: Request) -> str:
+        return " ".join(
+            receipt.outcome for receipt in self.org.ceremony_state_of(request).declarations(Receipt)
+        )
+
+    @property
+    def text(self) -> str:
+        return " ".join(self.printed.getvalue().split())
+
+
+def join_worker(name: str = "index") -> None:
+    for thread in threading.enumerate():
+        if thread.name == name:
+            thread.join()
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[Site]:
+    with open_agent_factory(tmp_path, signers=SIGNERS, notes=notes_with(TARGET, SITE)) as agents:
+        yield Site(agents, tmp_path)
+
+
+@pytest.fixture
+def no_retry_delay(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorumseal.rules.delivery.RETRY_DELAY", timedelta(0))
+
+
+def test_approved_releases_are_delivered_once_and_nothing_else_is(site: Site) -> None:
+    first = site.release("2.0")
+    site.release("1.5")
+    site.org.approve(site.org.submit_request(version="3.0", artifacts=site.stored(b"3.0")), "alice")
+    assert site.work() == ["deliver 2.0 2.0 as latest", "deliver 1.5 1.5"]
+    assert site.outcomes(first) == "started delivered"
+    assert "Delivered widget 2.0 to index." in site.text
+    assert site.work() == []
+
+
+def test_a_command_gets_absolute_paths_an_empty_directory_and_the_bundle(site: Site) -> None:
+    site.configure(
+        'ls -A >>"$0"; for f in "$@" "$QUORUMSEAL_BUNDLE" "$QUORUMSEAL_STATUS"; do ls "$f"; done >>"$0"'
+    )
+    site.org.release(artifacts=(*site.stored(b"a", "a b!.txt"), *site.stored(b"b", "status.json")))
+    work = site.home.directory / "publish/index/work"
+    names = "files/a b!.txt", "files/status.json", "widget@1.0.quorumseal.json", "status.json"
+    assert site.work() == [str(work / name) for name in names]
+    assert not work.exists()
+    assert work.parent.stat().st_mode & 0o077 == 0
+
+
+@pytest.mark.parametrize("name", ["../escape", "/etc/escape", "a/../../escape"])
+def test_the_format_has_no_file_name_that_leaves_a_directory(site: Site, name: str) -> None:
+    assert code_of(lambda: site.org.force_request(artifacts=site.stored(b"x", name))) == "format.malformed"
+
+
+def test_a_file_name_that_looks_like_an_option_reaches_no_command(site: Site) -> None:
+    site.org.approve(site.org.force_request(artifacts=site.stored(b"x", "--repository-url=evil")))
+    site.org.cosign_checkpoint()
+    assert site.work() == []
+    assert "download" not in site.link.calls
+
+
+def test_a_release_that_was_approved_over_two_hours_ago_waits_for_publish(site: Site) -> None:
+    site.org.now = now() - 3 * HOUR
+    request = site.release()
+    assert site.work() == []
+    site.org.now = now() - HOUR
+    publish(site.org, request)
+    assert site.work() == ["deliver 1.0 good as latest"]
+
+
+@pytest.mark.parametrize("change", ["revocation", "request", "target", "split view"])
+def test_the_conditions_are_checked_again_after_the_download(site: Site, change: str) -> None:
+    request, fork = site.release(), branch_of(site.org)
+    site.release("0.1", "break-glass")
+
+    def change_target() -> None:
+        site.org.change(notes=notes_with(replace(TARGET, files=("*.gz",))))
+        publish(site.org, request)
+
+    def show_fork() -> None:
+        site.link.org = site.org = fork
+        for version in "4.0", "5.0", "6.0":
+            site.release(version)
+
+    site.link.during_download = {
+        "revocation": lambda: site.release(action="revoke"),
+        "request": lambda: site.org.submit_request(action="hold"),
+        "target": change_target,
+        "split view": show_fork,
+    }[change]
+    assert site.step()
+    join_worker()
+    assert site.ledger.read_text() == ""
+    assert site.outcomes(request) == ("started" if change == "split view" else "started refused")
+
+
+def test_no_command_runs_unless_its_started_receipt_is_in_the_log(site: Site) -> None:
+    site.release()
+    site.link.take = lambda _: None
+    for _ in range(3):
+        site.restart()
+        site.step()
+        join_worker()
+    assert site.ledger.read_text() == ""
+
+
+def test_a_revoked_version_is_withdrawn_before_its_replacement_is_delivered(site: Site) -> None:
+    site.release()
+    site.work()
+    site.release("0.9")
+    site.release(action="revoke")
+    release_again(site.org, artifacts=site.stored(b"fixed"))
+    site.restart()
+    assert site.work() == ["withdraw 1.0", "deliver 0.9 0.9 as latest", "deliver 1.0 fixed as latest"]
+
+
+def test_a_replacement_waits_until_all_attempts_to_withdraw_are_over(
+    site: Site, request: pytest.FixtureRequest
+) -> None:
+    site.configure(withdraw=f"{WITHDRAW}; exit 65")
+    site.release()
+    site.work()
+    site.release(action="revoke")
+    release_again(site.org, artifacts=site.stored(b"fixed"))
+    assert site.work() == ["withdraw 1.0"]
+    request.getfixturevalue("no_retry_delay")
+    assert site.work() == ["withdraw 1.0", "withdraw 1.0", "deliver 1.0 fixed as latest"]
+
+
+@pytest.mark.usefixtures("no_retry_delay")
+def test_a_target_without_a_withdraw_command_reports_that_once(site: Site) -> None:
+    site.configure(withdraw="")
+    request = site.release()
+    site.work()
+    site.release(action="revoke")
+    release_again(site.org, artifacts=site.stored(b"fixed"))
+    assert site.work() == ["deliver 1.0 fixed as latest"]
+    assert site.outcomes(request) == "started delivered not-withdrawn"
+    assert "The revoked widget 1.0 may still be at index. The target has no withdraw command" in site.text
+
+
+@pytest.mark.usefixtures("no_retry_delay")
+def test_a_refused_release_is_neither_retried_nor_withdrawn(site: Site) -> None:
+    site.configure("exit 65")
+    request = site.release()
+    site.work()
+    site.release(action="revoke")
+    assert site.work() == []
+    assert site.outcomes(request) == "started refused"
+
+
+@pytest.mark.usefixtures("no_retry_delay")
+def test_a_registry_that_is_down_gets_three_attempts_and_no_token_leaks(
+    site: Site, capfd: pytest.CaptureFixture[str]
+) -> None:
+    site.configure('echo "Connection refused for token pypi-$((6 * 7))secret" >&2; exit 7')
+    request = site.release()
+    site.work()
+    assert (site.outcomes(request), status(site.org, request)) == (
+        "started failed started failed started failed",
+        "needs-publish attempts",
+    )
+    output = site.home.directory / "publish/index/output.log"
+    assert output.read_text().count("pypi-42secret") == 3
+    assert "The command exited with code 7. Its output is in" in site.text
+    assert str(output) in site.text.replace(" ", "")  # The screen wraps a path that is longer than a line.
+    assert "42secret" not in site.text + "".join(capfd.readouterr())
+    others = (path for path in site.home.directory.rglob("*") if path.is_file() and path != output)
+    assert not any(b"42secret" in path.read_bytes() for path in others)
+    site.configure()
+    publish(site.org, request)
+    assert site.work() == ["deliver 1.0 good as latest"]
+
+
+def test_a_command_that_hangs_is_stopped(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(delivery_attempt, "MAX_COMMAND_TIME", timedelta(seconds=0.2))
+    site.configure("sleep 9999")
+    request = site.release()
+    site.work()
+    assert site.outcomes(request) == "started failed"
+    assert "The command was stopped after 30 minutes." in site.text
+
+
+def test_a_slow_target_delays_no_other_and_runs_one_command_at_a_time(site: Site) -> None:
+    site.org.change(notes=notes_with(TARGET, replace(SITE, publisher="pub")))
+    os.mkfifo(gate := site.ledger.with_suffix(".gate"))
+    site.home.write_settings(replace(site.home.read_settings(), publish={}))
+    site.configure('cat "$0.gate"', name="site")
+    site.release()
+    second = site.release("2.0")
+    # The in-memory coordinator is not thread-safe, so one command must be waiting before the other starts.
+    site.step()
+    with gate.open("w"):
+        site.configure()
+        for _ in range(2):
+            assert site.step()
+            join_worker()
+        assert site.ledger.read_text().splitlines() == [
+            "deliver 1.0 good as latest",
+            "deliver 2.0 2.0 as latest",
+        ]
+        assert {receipt.target for receipt in site.org.ceremony_state_of(second).declarations(Receipt)} == {
+            "index"
+        }
+    join_worker("site")
+
+
+@pytest.mark.parametrize("stored", [b"evil\n", None])
+def test_wrong_or_missing_bytes_in_storage_reach_no_command(site: Site, stored: bytes | None) -> None:
+    request = site.release()
+    site.link.artifacts = {subject().digest.sha256: stored} if stored else {}
+    assert site.work() == []
+    assert site.outcomes(request) == "failed"
+    assert 'An approver can upload it with "quorumseal publish widget@1.0 FILE".' in site.text
+    site.release(action="revoke")
+    assert site.work() == []
+
+
+def test_a_full_disk_fails_the_attempt_but_does_not_prevent_a_withdrawal(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def write_bytes(*_: object) -> None:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    site.release()
+    site.work()
+    monkeypatch.setattr(Path, "write_bytes", write_bytes)
+    request = site.release("2.0")
+    site.release(action="revoke")
+    assert site.work() == ["withdraw 1.0"]
+    assert site.outcomes(request) == "failed"
+    assert "No space left on device" in site.text
+
+
+def test_a_result_that_an_outage_kept_out_of_the_log_is_not_repeated(site: Site) -> None:
+    request, submit = site.release(), site.link.take
+
+    def fail_after_the_command(envelope: Envelope) -> None:
+        if site.ledger.read_text():
+            raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
+        submit(envelope)
+
+    site.link.take = fail_after_the_command
+    for _ in range(2):
+        site.step()
+        join_worker()
+        site.restart()
+    site.link.take = submit
+    assert site.work() == ["deliver 1.0 good as latest"]
+    assert site.outcomes(request) == "started delivered"
+
+
+def test_a_deleted_replica_or_a_new_log_repeats_no_delivery(site: Site) -> None:
+    request = site.release()
+    site.work()
+    site.link.start_new_log()
+    publish(site.org, request)
+    assert site.work() == []
+    for file in site.home.directory.glob("replica.sqlite*"):
+        file.unlink()
+    site.restart()
+    assert site.work() == []
+    assert site.outcomes(request) == "started delivered"
+
+
+def test_an_idle_publisher_does_not_reread_finished_releases(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for version in "1.0", "2.0", "3.0":
+        site.release(version)
+    site.work()
+    read: list[str] = []
+
+    def spy(name: str, version_of: Callable[[Any], str]) -> None:
+        real = getattr(publisher, name)
+
+        def call(*arguments: object) -> object:
+            read.append(version_of(result := real(*arguments)))
+            return result
+
+        monkeypatch.setattr(publisher, name, call)
+
+    spy("load_ceremony", lambda ceremony: ceremony.request.version)
+    spy("approved_request", lambda request: request.version)
+    site.org.submit_request(version="5.0")
+    assert (site.work(), read) == ([], [])
+    site.release("4.0")
+    assert (site.work(), set(read)) == (["deliver 4.0 4.0 as latest"], {"4.0"})
+
+
+def test_rewriting_the_settings_keeps_the_commands(site: Site) -> None:
+    site.configure('echo "\\ \'\n"', name="a.b")
+    settings = site.home.read_settings()
+    site.home.write_settings(replace(settings, coordinator="127.0.0.1:2"))
+    assert site.home.read_settings().publish == settings.publish
+    assert settings.publish["a.b"].command[2] == 'echo "\\ \'\n"'
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        '[publish.x]\ncommand = "upload"',
+        "[publish.x]\ncommand = []",
+        '[publish.x]\nwithdraw = ["a"]',
+        '[publish.x]\ncommand = ["a"]\nwithdrawl = ["a"]',
+        '[publish.x]\ncommand = ["a\\u0000"]',
+        '[publish."../x"]\ncommand = ["a"]',
+    ],
+)
+def test_an_invalid_table_is_a_settings_error(site: Site, table: str) -> None:
+    site.home.settings_file.write_text(f"{site.home.settings_file.read_text()}\n{table}\n")
+    with pytest.raises(UserFacingError, match="Invalid setting in"):
+        site.home.read_settings()
+
+
+def test_doctor_reports_what_would_keep_a_target_from_working(site: Site) -> None:
+    def examine(**commands: TargetCommands) -> list[str]:
+        site.home.write_settings(replace(site.home.read_settings(), publish=commands))
+        return [result.says for result in doctor_checks._examine_publisher(site.agents.synced("pub"))]
+
+    assert examine(site=TargetCommands(command=("sh",))) == [
+        "The target index has no command",
+        "The policy does not assign the target site to pub",
+        "The publisher is not running",
+    ]
+    with site.home.running():
+        assert examine(index=TargetCommands(command=("sh",))) == ["The target index has a command"]
+        for program in "no-such-program", os.path.relpath("/bin/sh"):
+            (result,) = examine(index=TargetCommands(command=("sh",), withdraw=(program,)))
+            assert result == f"The program {program} for the target index cannot be run"

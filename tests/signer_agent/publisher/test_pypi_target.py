@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests ``quorumseal-target pypi`` with twine and a real pypiserver."""
+
+import shutil
+from collections.abc import Callable, Iterator
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from tests.harness.process_org import free_address
+from tests.harness.web import page, serving
+from tests.signer_agent.publisher.harness import (
+    PASSWORD,
+    REFUSED,
+    PythonIndex,
+    build_sdist,
+    build_wheel,
+    metadata,
+    run_target,
+    running_pypiserver,
+)
+
+pytestmark = pytest.mark.slow
+METADATA = "widget-1.0.0.dist-info/METADATA"
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PythonIndex]:
+    """This index needs the password for reading too, and would let an upload overwrite a file."""
+    with running_pypiserver(tmp_path_factory.mktemp("index"), "-a", "update,download,list", "-o") as index:
+        yield index
+
+
+@pytest.fixture
+def index(server: PythonIndex, tmp_path: Path) -> PythonIndex:
+    for path in server.packages.iterdir():
+        path.unlink()
+    server.log_in(tmp_path)
+    return server
+
+
+def test_a_retry_after_a_crash_between_two_files_uploads_only_the_second(
+    index: PythonIndex, tmp_path: Path
+) -> None:
+    wheel, sdist = build_wheel(tmp_path), build_sdist(tmp_path)
+    shutil.copy(wheel, index.packages)
+    retry, repeat = (run_target(tmp_path, "pypi", "Widget", sdist, wheel) for _ in range(2))
+    assert (retry.exit, repeat.exit) == (0, 0), retry.text
+    assert [result.out.count("Uploading") for result in (retry, repeat)] == [1, 0]
+    assert index.files() == {path.name: path.read_bytes() for path in (wheel, sdist)}
+
+
+def test_an_existing_file_with_other_bytes_stops_every_upload(index: PythonIndex, tmp_path: Path) -> None:
+    (index.packages / "widget-1.0.0.tar.gz").write_text("malware")
+    result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), build_sdist(tmp_path))
+    assert (result.exit, "with other bytes" in result.err) == (REFUSED, True)
+    assert index.files() == {"widget-1.0.0.tar.gz": b"malware"}
+
+
+HOSTILE: dict[str, Callable[[Path], Path]] = {
+    "another project": lambda at: build_wheel(at, name="gadget"),
+    "an equivalent version": lambda at: build_wheel(at, "1.0"),
+    "another project in a wheel": lambda at: build_wheel(at, files={METADATA: metadata("gadget", "1.0.0")}),
+    "another version in an sdist": lambda at: build_sdist(at, pkg_info=metadata("widget", "9.0")),
+    "another project in the name": lambda at: build_sdist(at).rename(at / "gadget-1.0.0.tar.gz"),
+    "a decoy for twine": lambda at: build_wheel(
+        at, files={"METADATA": metadata("widget", "1.0.0"), METADATA: metadata("gadget", "1.0.0")}
+    ),
+    "no archive": lambda at: build_sdist(at).rename(at / "widget-1.0.0-py2-none-any.whl"),
+    "the same name twice": build_wheel,
+}
+
+
+@pytest.mark.parametrize("case", HOSTILE)
+def test_one_unacceptable_file_stops_every_upload(index: PythonIndex, tmp_path: Path, case: str) -> None:
+    (tmp_path / "other").mkdir()
+    result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), HOSTILE[case](tmp_path / "other"))
+    assert (result.exit, index.files()) == (REFUSED, {}), result.text
+
+
+@pytest.mark.parametrize(
+    ("settings", "says"),
+    [
+        ("repository = {url}\nusername = publisher\npassword = x{password}", "403"),
+        ("repository = http://publisher:{password}@{down}\nusername = a\npassword = b", "cannot be reached"),
+        ("{password}", "Check the [pypi] section"),
+    ],
+)
+def test_a_wrong_token_an_outage_or_a_broken_pypirc_is_a_failure_that_can_be_retried(
+    index: PythonIndex, tmp_path: Path, settings: str, says: str
+) -> None:
+    text = settings.format(url=index.url, password=PASSWORD, down=free_address())
+    (tmp_path / ".pypirc").write_text(f"[pypi]\n{text}\n")
+    result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path))
+    assert (result.exit, says in result.err, index.files()) == (1, True, {}), result.text
+
+
+def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(
+    index: PythonIndex, tmp_path: Path
+) -> None:
+    """The index claims the approved hash. It is not the upload server, so it gets no token."""
+    wheel, requests = build_wheel(tmp_path), list[str]()
+    link = f'<a href="../../{wheel.name}#sha256={sha256(wheel.read_bytes()).hexdigest()}">'
+
+    def answer(head: str) -> list[bytes]:
+        requests.append(head)
+        return page(b"malware" if ".whl" in head else link.encode() if index.files() else b"")
+
+    with serving(answer) as place:
+        result = run_target(tmp_path, "pypi", "--index", f"http://{place}/simple/", "widget", wheel)
+    assert (result.exit, "does not serve" in result.err) == (1, True), result.text
+    assert "Authorization" not in "".join(requests)
+
+
+def test_an_index_that_is_laid_out_like_pypi_is_read_at_its_own_host(tmp_path: Path) -> None:
+    requests = list[str]()
+
+    def answer(head: str) -> list[bytes]:
+        requests.append(head)
+        return page(b"", 503)
+
+    PythonIndex("http://upload.index.example/legacy/", tmp_path).log_in(tmp_path)
+    with serving(answer) as proxy:
+        result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), http_proxy=f"http://{proxy}")
+    assert (result.exit, "503" in result.err) == (1, True)
+    assert [head.split()[:2] for head in requests] == [["GET", "http://index.example/simple/widget/"]]

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for which attachments a statement refers to, and which may be submitted with it."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Rejection, Statement
+from quorumseal.statements.attachments import Attachment, check_attachments
+from quorumseal.statements.notes import (
+    DecisionNotes,
+    Evidence,
+    KeyBlock,
+    Reminder,
+    Report,
+    RequestNotes,
+    attachments_of,
+)
+from tests.harness.documents import START, request
+from tests.harness.in_memory_org import POLICY
+from tests.kernel.results import FOREIGN, OK, answer
+
+
+def attached(size: int) -> Attachment:
+    return Attachment.of(b"x" * (size - 16), salt=bytes(16))
+
+
+def asking(reason: Attachment, *evidence: Attachment) -> Statement:
+    files = tuple(Evidence(name="scan", attachment=attachment.digest) for attachment in evidence)
+    notes = RequestNotes(deadline=START, reason=reason.digest, evidence=files)
+    return request("rita", POLICY, START, notes=notes.to_json())
+
+
+def test_a_salt_hides_the_content_behind_its_digest() -> None:
+    one, other = (Attachment.of(b"yes", salt=bytes([byte]) * 16) for byte in (1, 2))
+    assert (one.content, one.digest == other.digest) == (b"yes", False)
+    with pytest.raises(ValueError, match="salt"):
+        Attachment.of(b"yes", salt=b"")
+
+
+def test_each_kind_of_statement_names_its_attachments() -> None:
+    no = Rejection(signer="bob", signed_at=START, request=FOREIGN, roles=frozenset())
+    naming = [
+        replace(no, notes=DecisionNotes(findings=FOREIGN).to_json()),
+        replace(no, notes=DecisionNotes(reason=FOREIGN).to_json()),
+        Report(signer="bob", signed_at=START, request="", text=FOREIGN),
+        KeyBlock(signer="bob", signed_at=START, policy="", owner="bob", keys=frozenset(), reason=FOREIGN),
+    ]
+    silent = [no, replace(no, notes={"reason": 1}), Reminder(signer="bob", signed_at=START, request=FOREIGN)]
+    assert [attachments_of(statement) for statement in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3
+
+
+@pytest.mark.parametrize(
+    ("reason", "evidence", "expected"),
+    [
+        (256 << 10, [1 << 20], OK),
+        ((256 << 10) + 1, [], "attachment.too_large"),
+        (1 << 20, [1 << 20], "attachment.too_large"),  # a text that is also called evidence
+        (20, [16 << 20], "attachment.too_large"),
+    ],
+)
+def test_texts_are_short_and_evidence_is_bounded(reason: int, evidence: list[int], expected: str) -> None:
+    attachments = [attached(size) for size in (reason, *evidence)]
+    assert answer(check_attachments, asking(*attachments), attachments) == expected
+
+
+def test_nothing_comes_with_a_statement_that_does_not_name_it() -> None:
+    assert answer(check_attachments, asking(attached(20)), [attached(21)]) == "attachment.unnamed"

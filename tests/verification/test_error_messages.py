@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks that every error a consumer can encounter has a message."""
+
+import ast
+from collections.abc import Iterator
+from pathlib import Path
+from string import Formatter
+
+import quorumseal
+from quorumseal.errors import QuorumsealError
+from quorumseal.verification.error_messages import EXPLANATIONS, explain
+
+PACKAGE = Path(quorumseal.__file__).parent
+KNOWN_TO_CALLERS = {"organisation", "document", "kept", "kind", "now", "wanted"}
+POSITION_OF_CODE = {"require": 1, "QuorumsealError": 0, "__init__": 0}
+
+
+def errors_in_source() -> Iterator[tuple[str, set[str]]]:
+    """Yield each error code with the names of its facts, skipping the module that only witnesses load."""
+    directories = (PACKAGE / name for name in ("kernel", "proofs", "consumer"))
+    for file in (
+        PACKAGE / "errors.py",
+        *(path for directory in directories for path in directory.rglob("*.py")),
+    ):
+        for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "witness_checks.py" else ():
+            if not isinstance(node, ast.Call):
+                continue
+            position = POSITION_OF_CODE.get(ast.unparse(node.func).rpartition(".")[2])
+            if position is not None and isinstance(code := node.args[position], ast.Constant):
+                yield str(code.value), {keyword.arg for keyword in node.keywords if keyword.arg}
+
+
+def test_every_error_in_the_source_has_a_row_that_its_facts_fill() -> None:
+    def needs(text: str) -> set[str]:
+        return {name for _, name, _, _ in Formatter().parse(text) if name} - KNOWN_TO_CALLERS
+
+    for code, facts in errors_in_source():
+        rows = [reason + next_step for row_code, reason, next_step in EXPLANATIONS if row_code == code]
+        assert any(needs(row) <= facts for row in rows), (code, facts)
+
+
+def test_every_row_is_for_a_error_in_the_source() -> None:
+    assert {code for code, _, _ in EXPLANATIONS} == {code for code, _ in errors_in_source()}
+
+
+def test_a_code_without_words_is_still_a_error() -> None:
+    assert explain(QuorumsealError("new.rule")).code == "new.rule"
+
+
+def test_facts_are_foreign_text_and_long_lists_are_counted() -> None:
+    error = QuorumsealError("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
+    assert explain(error).reason == "part of ⟨U+001B⟩{kind} is missing: 'a. Run this', b, c, d, e, and 2 more"

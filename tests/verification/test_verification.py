@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests ``quorumseal.verify()``, and limits the code that a verification loads."""
+
+import json
+import subprocess
+import sys
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+import quorumseal
+from tests.harness.consumer_dir import ConsumerDir
+from tests.test_loading import count_code_lines
+
+MAX_CODE_LINES_LOADED = 5_300
+
+
+def test_a_program_gets_the_release_and_no_output(
+    downloads: ConsumerDir, capsys: pytest.CaptureFixture[str]
+) -> None:
+    file, trust, at = (
+        downloads.directory / "widget.tar.gz",
+        downloads.directory / "trust.json",
+        downloads.acme.now,
+    )
+    verified = quorumseal.verify(file, trust=trust, at=at)
+    assert (verified.product, verified.version) == ("widget", "1.0")
+    assert (verified.provisional_until, verified.revocations_known_until) == (None, None)
+    status = downloads.put("elsewhere.json", downloads.acme.status())
+    assert quorumseal.verify(str(file), trust=trust, status=status, at=at).revocations_known_until == at
+    assert capsys.readouterr() == ("", "")
+
+
+def test_a_program_gets_a_error_with_code_and_sentence(downloads: ConsumerDir) -> None:
+    file, trust, at = (
+        downloads.directory / "widget.tar.gz",
+        downloads.directory / "trust.json",
+        downloads.acme.now,
+    )
+    with pytest.raises(
+        quorumseal.QuorumsealError, match=r"^Do not use .* you expected version 2\.0$"
+    ) as caught:
+        quorumseal.verify(file, trust=trust, version="2.0", at=at)
+    assert caught.value.code == "release.other"
+
+
+def test_an_instant_without_a_zone_is_the_callers_mistake() -> None:
+    with pytest.raises(ValueError, match="time zone"):
+        quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat("2027-01-04"))
+
+
+def test_verify_loads_few_lines_and_no_network_ledger_or_unix_module(downloads: ConsumerDir) -> None:
+    downloads.put("status.json", downloads.acme.status())
+    program = """
+import json, sys
+before = set(sys.modules)
+from quorumseal.cli.main import main
+assert main(sys.argv[1:]) == 0
+print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in sys.modules.keys() - before}))
+"""
+    words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
+    ran = subprocess.run(
+        [sys.executable, "-c", program, *words], cwd=downloads.directory, capture_output=True, check=True
+    )
+    loaded = json.loads(ran.stdout.splitlines()[-1])
+    ours = [Path(file) for name, file in loaded.items() if name.startswith("quorumseal")]
+    assert "quorumseal.kernel.verifier" in loaded
+    assert sum(map(count_code_lines, ours)) <= MAX_CODE_LINES_LOADED
+    unwanted = {
+        "signer_agent.monitor",
+        "quorumseal.kernel.witness_checks",
+        "quorumseal.system.http_client",
+        "quorumseal.verification.verify_manifest",
+    }
+    assert not loaded.keys() & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}
