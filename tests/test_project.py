@@ -22,6 +22,7 @@ ROOT = Path(__file__).resolve().parents[1]
 PACKAGES = ("quorumseal", "coordinator", "signer_agent", "auditor")
 LICENSE = "SPDX-License-Identifier: Apache-2.0"
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
+TEST_PATH = re.compile(r"(?<=[` ])tests/[\w./-]*\w")
 
 
 @cache
@@ -150,15 +151,20 @@ def test_the_wheel_holds_all_of_our_packages_the_shells_files_and_nothing_else(t
     assert places == {path.relative_to(ROOT).as_posix() for path in package + shared}
 
 
-def test_each_attack_of_the_threat_model_names_tests_that_exist() -> None:
+def test_each_attack_in_the_threat_model_cites_a_test_file_or_directory() -> None:
     page = (ROOT / "docs/explanation/threat-model.md").read_text()
     rows = re.findall(r"(?m)^\|.*", page.partition("\n## Attacks and defenses\n")[2])
     headers = ("| Attack |", "| Attacker |", "|---")
-    named = [re.findall(r"`(test_\w+)`", row) for row in rows if not row.startswith(headers)]
-    sources = "".join(path.read_text() for path in files_ending(".py") if path.name.startswith("test_"))
-    assert len(named) > 100
-    assert all(named)
-    assert {name for row in named for name in row} - set(re.findall(r"def (test_\w+)", sources)) == set()
+    attacks = [row for row in rows if not row.startswith(headers)]
+    assert len(attacks) > 100
+    assert [row for row in attacks if not TEST_PATH.search(row)] == []
+
+
+def test_every_test_path_that_a_document_cites_exists() -> None:
+    existing = {place for path in files() for place in (path, *path.parents)}
+    cited = {(page, path) for page in files_ending(".md") for path in TEST_PATH.findall(page.read_text())}
+    assert cited
+    assert {(page, path) for page, path in cited if ROOT / path not in existing} == set()
 
 
 def test_the_page_of_limitations_has_at_most_twenty_short_entries_that_each_give_advice() -> None:
