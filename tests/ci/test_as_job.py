@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from tests.ci.harness.oidc_job import found_with_job, run_job
-from tests.harness.database_org import eventually
 from tests.harness.oidc_issuer import issuing
 from tests.harness.process_org import OPERATOR, open_process_org
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -35,6 +35,7 @@ from tests.harness.grpc_org import METHODS, TLS, GrpcOrg, call_raw_rpc, error_of
 from tests.harness.in_memory_org import ROLES, SETTINGS, first_proposal
 from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
+from tests.harness.waiting import MAX_WAIT_SECONDS, wait_for_event
 
 REPORT = b"<testsuite/>"
 ASK = JobRequestParams(
@@ -52,7 +53,7 @@ class Entrance:
         served.writer.clock.record_agreement()
         served.writer.run(
             lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now(), notes=settings.to_json()))
-        ).result()
+        ).result(MAX_WAIT_SECONDS)
         self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
 
@@ -160,7 +161,7 @@ def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> No
     forged, over = write_token(entrance.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
 
     def never() -> Iterator[bytes]:
-        over.wait()
+        wait_for_event(over)
         yield from ()
 
     call: Any = entrance.served.channel().stream_unary(f"/{SERVICE}/RequestReleaseForJob")
@@ -204,7 +205,9 @@ def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entran
 
 def change_policy(entrance: Entrance, **changes: Any) -> None:
     proposal = entrance.served.propose("alice bob", **changes)
-    entrance.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+    entrance.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(
+        MAX_WAIT_SECONDS
+    )
 
 
 def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(entrance: Entrance) -> None:

@@ -15,6 +15,7 @@ from quorumseal.addon_registry import Command
 from quorumseal.cli.command_table import COMMANDS, GROUPS, HELP_SECTIONS
 from quorumseal.cli.main import main
 from tests.harness.consumer_dir import ConsumerDir, run
+from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
 def start(
@@ -127,7 +128,7 @@ def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Pa
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "wb") as out, start(ConsumerDir(tmp_path), out) as process:
-        assert (process.communicate()[1], process.returncode) == (b"", 2)
+        assert (process.communicate(timeout=MAX_WAIT_SECONDS)[1], process.returncode) == (b"", 2)
 
 
 def test_a_command_names_the_add_on_that_it_lacks(
@@ -141,13 +142,15 @@ def test_a_command_names_the_add_on_that_it_lacks(
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for lack of /dev/full")
 def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
-        message = process.communicate()[1].decode()
+        message = process.communicate(timeout=MAX_WAIT_SECONDS)[1].decode()
     assert (message, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
 
 
 def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
     with start(ConsumerDir(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
-        assert process.communicate()[0].startswith(rb"\u2713 Verified: widget.tar.gz is widget 1.0")
+        assert process.communicate(timeout=MAX_WAIT_SECONDS)[0].startswith(
+            rb"\u2713 Verified: widget.tar.gz is widget 1.0"
+        )
 
 
 @pytest.mark.slow

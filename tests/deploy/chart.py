@@ -16,8 +16,8 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from tests.harness.database_org import eventually
 from tests.harness.process_org import free_address
+from tests.harness.waiting import eventually
 
 CHART: Final = Path(__file__).resolve().parents[2] / "deploy" / "helm" / "quorumseal"
 Manifest = dict[str, Any]

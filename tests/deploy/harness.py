@@ -17,8 +17,8 @@ from typing import Final
 import pytest
 import yaml
 
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.waiting import eventually
 
 CONTAINER: Final = Path(__file__).resolve().parents[2] / "deploy" / "container"
 SERVICES: Final = yaml.safe_load((CONTAINER / "compose.yaml").read_text())["services"]

@@ -33,11 +33,11 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 from coordinator.server.settings import DataDirectory, change_setting, read_settings
 from quorumseal.statements.size_limits import MIB, STATUS_WARNING_BYTES
 from tests.deploy.test_alerts import ALERTS, ROOT
-from tests.harness.database_org import eventually
 from tests.harness.fake_clock import skip_time
 from tests.harness.object_storage import CREDENTIALS, running_object_storage
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
 from tests.harness.prometheus import Prometheus, running_prometheus
+from tests.harness.waiting import eventually
 from tests.harness.web import QuietHandler, http_server
 from tests.scenarios.commands.test_full_status_file import OldOrg
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.harness import PASSWORD, Deployment, needs_caddy
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 
 pytestmark = [pytest.mark.slow, needs_caddy]
 APPROVAL_PAGE = "https://approve.acme.example"

@@ -21,9 +21,9 @@ from coordinator.storage.bucket import BucketSettings
 from tests.conftest import DEEP
 from tests.deploy.chart import CHART, Manifest, render, run_helm, running_api_server
 from tests.deploy.harness import CONTAINER, needs_caddy
-from tests.harness.database_org import eventually
 from tests.harness.object_storage import CREDENTIALS, ObjectStorage, running_object_storage
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

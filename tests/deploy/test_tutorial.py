@@ -16,9 +16,9 @@ import yaml
 
 from tests.ci.harness.oidc_job import run_job
 from tests.deploy.harness import Deployment, needs_caddy
-from tests.harness.database_org import eventually
 from tests.harness.oidc_issuer import issuing
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
+from tests.harness.waiting import eventually
 from tests.signer_agent.publisher.harness import build_sdist, build_wheel, run_program, running_pypiserver
 
 TUTORIAL: Final = (Path(__file__).resolve().parents[2] / "docs/tutorials/publish-from-ci.md").read_text()

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the guides about signing keys, running an agent, air-gapped approval, evidence, and rebuilders."""
 
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.docs.guide import Guide, RunningExample
-from tests.harness.process_org import MAX_COMMAND_SECONDS, OPERATOR, ProcessOrg, open_process_org
+from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
+from tests.harness.waiting import eventually
 from tests.keys import ssh
 
 pytestmark = pytest.mark.slow
@@ -22,9 +22,7 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
 
 def stop_after(running: RunningExample, text: str) -> None:
     """Stop a running agent once it has printed ``text``, and compare its output with the page."""
-    deadline = time.monotonic() + MAX_COMMAND_SECONDS / 5
-    while text not in running.printed and running.process.poll() is None and time.monotonic() < deadline:
-        time.sleep(0.05)
+    eventually(lambda: text in running.printed or running.process.poll() is not None, repr(text))
     running.process.terminate()
     running.finish()
 

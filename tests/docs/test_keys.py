@@ -6,9 +6,9 @@ import re
 import pytest
 
 from tests.docs.guide import Guide
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.vault import VaultServer
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from tests.docs.guide import DOCS, Guide
-from tests.harness.database_org import eventually
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 NEW_KEY = "--new-key --no-passphrase --no-at-login"

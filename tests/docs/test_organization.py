@@ -2,13 +2,13 @@
 """Runs the first tutorial, and the guides about an organization's policy, signers, and keys."""
 
 import re
-import time
 from datetime import UTC, datetime
 
 import pytest
 
 from tests.docs.guide import Example, Guide, RunningExample, check_output, read_examples
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 PLAIN = "--new-key --no-passphrase --no-at-login"
@@ -29,8 +29,7 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     page = re.sub(r"(?s) cancel:\n```.*?```text\n", " cancel: yes\n[...]\n", page, count=1)
     [shown] = (example.output for example in read_examples(page) if "quorumseal join" in example.command)
     bob = RunningExample(team, "bob", Example(f"quorumseal join {invited['bob']} {PLAIN}", shown))
-    while "Waiting for" not in bob.printed and bob.process.poll() is None:
-        time.sleep(0.05)
+    eventually(lambda: "Waiting for" in bob.printed or bob.process.poll() is not None)
     for other in [team.spawn(name, f"join {invited[name]} {PLAIN} --yes") for name in ("alice", "carol")]:
         team.finish(other)
     bob.finish()

@@ -16,9 +16,9 @@ from tests.coordinator.notifications.harness import mail_receiver, web_receiver
 from tests.docs.guide import DOCS, Guide, check_output
 from tests.harness.authenticators import PAGE
 from tests.harness.cluster import is_listening
-from tests.harness.database_org import eventually
 from tests.harness.grpc_org import enrollment_of
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.waiting import eventually
 from tests.timestamps.authorities import RealAuthority, openssl_needed
 
 pytestmark = pytest.mark.slow

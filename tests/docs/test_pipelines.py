@@ -8,9 +8,9 @@ import tomllib
 import pytest
 
 from tests.docs.guide import Guide
-from tests.harness.database_org import eventually
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 from tests.signer_agent.monitor.live_harness import change_policy, release, shell
 from tests.signer_agent.publisher.harness import (
     build_sdist,

@@ -15,8 +15,8 @@ from typing import Final
 import psycopg
 import pytest
 
-from tests.harness.database_org import eventually
 from tests.harness.process_org import free_address
+from tests.harness.waiting import eventually
 
 AS_SERVER_USER: Final = (
     ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups") if os.geteuid() == 0 else ()

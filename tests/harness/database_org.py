@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """An ``InMemoryOrg`` that also performs its operations through a real log writer on a real database."""
 
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -21,15 +20,7 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.proposals import Proposal
 from tests.harness.in_memory_org import InMemoryOrg, first_proposal
 from tests.harness.keys import secret
-
-_Found = TypeVar("_Found")
-
-
-def eventually(find: Callable[[], _Found | None]) -> _Found:
-    """Poll ``find`` until it returns a true value, and return that value. Only the test's timeout applies."""
-    while not (found := find()):
-        time.sleep(0.01)
-    return found
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 
 @contextmanager
@@ -96,20 +87,20 @@ class DatabaseOrg(InMemoryOrg):
         return self.writer.head
 
     def submit(self, envelope: Envelope) -> Statement:
-        self.writer.run(lambda batch: batch.state_machine.submit(envelope)).result()
+        self.writer.run(lambda batch: batch.state_machine.submit(envelope)).result(MAX_WAIT_SECONDS)
         return super().submit(envelope)
 
     def wait(self, time: timedelta) -> None:
         super().wait(time)
-        self.writer.run(lambda _: None).result()
+        self.writer.run(lambda _: None).result(MAX_WAIT_SECONDS)
 
     def cosign_checkpoint(self, witnesses: str = "alice") -> None:
         for witness in witnesses.split():
-            self.writer.cosign(self.cosignature(witness)).result()
+            self.writer.cosign(self.cosignature(witness)).result(MAX_WAIT_SECONDS)
             super().cosign_checkpoint(witness)
 
     def adopt(self, proposal: Proposal) -> None:
-        self.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+        self.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
         super().adopt(proposal)
 
     def pages(self) -> list[LogPage]:

@@ -47,6 +47,7 @@ from quorumseal.statements.notes import KeyBlock, RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.in_memory_org import ROLES, first_proposal, proposal_of
 from tests.harness.keys import owner, secret
+from tests.harness.waiting import MAX_WAIT_SECONDS
 
 TLS = make_self_signed([SERVER_NAME])
 METHODS = [method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
@@ -80,7 +81,9 @@ class GrpcOrg(ExitStack):
         self.callback(self.writer.close)
         if founded:
             self.writer.clock.record_agreement()
-            self.writer.run(lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now()))).result()
+            self.writer.run(lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now()))).result(
+                MAX_WAIT_SECONDS
+            )
         self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
         self.artifact_directory = Path(self.enter_context(TemporaryDirectory()))

@@ -4,7 +4,6 @@
 import json
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from http.client import HTTPConnection
@@ -15,6 +14,7 @@ from urllib.parse import urlencode
 import pytest
 
 from tests.harness.process_org import free_address
+from tests.harness.waiting import eventually
 
 _MAX_WAIT_SECONDS: Final = 180
 
@@ -39,12 +39,16 @@ class Prometheus:
 
     def wait_for(self, expression: str) -> None:
         """Wait until the expression selects something. The server may still be starting."""
-        for _ in range(4 * _MAX_WAIT_SECONDS):
+
+        def has_series() -> bool:
             with suppress(OSError, ValueError):
-                if self.query(expression):
-                    return
-            time.sleep(0.25)
-        pytest.fail(f"Nothing matches {expression}. These alerts are firing: {self.alerts()}")
+                return bool(self.query(expression))
+            return False
+
+        try:
+            eventually(has_series, seconds=_MAX_WAIT_SECONDS, pause=0.25)
+        except TimeoutError:
+            pytest.fail(f"Nothing matches {expression}. These alerts are firing: {self.alerts()}")
 
 
 @contextmanager

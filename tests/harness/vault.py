@@ -4,7 +4,6 @@
 import json
 import shutil
 import subprocess
-import time
 from base64 import b64decode
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -16,9 +15,9 @@ import pytest
 
 from quorumseal.proofs.signatures.keys import PublicKey, Scheme
 from tests.harness.process_org import free_address
+from tests.harness.waiting import eventually
 
 TOKEN: Final = "token-that-no-screen-shows"
-_MAX_START_SECONDS: Final = 120
 
 
 class VaultServer:
@@ -76,11 +75,11 @@ def running_vault(directory: Path) -> Iterator[VaultServer]:
         ) as server,
     ):
         try:
-            end = time.monotonic() + _MAX_START_SECONDS
-            while "Root Token: " not in log.read_text():
-                assert server.poll() is None, log.read_text()
-                assert time.monotonic() < end, log.read_text()
-                time.sleep(0.05)
+            eventually(
+                lambda: "Root Token: " in log.read_text() or server.poll() is not None,
+                f"the server that writes {log}",
+            )
+            assert server.poll() is None, log.read_text()
             vault = VaultServer(address, log)
             vault.call("POST", "sys/mounts/transit", type="transit")
             yield vault

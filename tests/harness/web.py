@@ -8,6 +8,8 @@ from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 
+from tests.harness.waiting import join_thread
+
 
 def page(body: bytes, status: int = 200, header: str = "Server: stage") -> list[bytes]:
     """Return an HTTP response as two chunks, the headers and the body."""
@@ -67,4 +69,4 @@ def http_server(handler: Callable[..., BaseHTTPRequestHandler]) -> Iterator[str]
             yield f"http://127.0.0.1:{server.server_port}"
         finally:
             server.shutdown()
-            thread.join()
+            join_thread(thread)

@@ -5,12 +5,13 @@ import os
 import shutil
 import subprocess
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+
+from tests.harness.waiting import eventually
 
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
 _SECURITY_KEY = "lib/openssh/regress/misc/sk-dummy/sk-dummy.so"
@@ -55,8 +56,7 @@ def running_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
             ["ssh-agent", "-D", "-a", place, "-P", "/*"], stdout=subprocess.DEVNULL
         ) as agent:
             try:
-                while not place.exists() and agent.poll() is None:
-                    time.sleep(0.01)
+                eventually(lambda: place.exists() or agent.poll() is not None)
                 yield Path(name)
             finally:
                 agent.terminate()

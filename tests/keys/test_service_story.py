@@ -7,9 +7,9 @@ import tarfile
 
 import pytest
 
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.vault import TOKEN, VaultServer
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

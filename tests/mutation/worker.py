@@ -68,7 +68,8 @@ class Worker:
 def start_worker(project: Path, pytest_arguments: Sequence[str], log: Path) -> Iterator[Worker]:
     ours, theirs = socket.socketpair()
     with TemporaryDirectory(prefix="mutate-") as scratch, log.open("w") as output:
-        options = ["-p", __name__, "-p", "no:cacheprovider", "--timeout=0", f"--basetemp={scratch}/tests"]
+        options = ["-p", __name__, "-p", "no:cacheprovider", f"--basetemp={scratch}/tests"]
+        options.append("--timeout-method=thread")  # ``_run_tests`` needs SIGALRM for its shorter timeouts.
         with theirs:
             process = subprocess.Popen(
                 [sys.executable, "-m", "pytest", *options, *pytest_arguments],

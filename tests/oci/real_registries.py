@@ -3,12 +3,12 @@
 
 import socket
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
+from tests.harness.waiting import eventually
 
 _PATIENCE = 120
 
@@ -31,12 +31,12 @@ def real_registry(directory: Path) -> Iterator[str]:
 
 
 def _wait_for(host: str, process: "subprocess.Popen[bytes]", log: Path) -> None:
-    end = time.monotonic() + _PATIENCE
-    while process.poll() is None and time.monotonic() < end:
+    def is_serving() -> bool:
+        assert process.poll() is None, log.read_text()
         try:
             HttpClient(seconds=1).call("GET", parse_http_url(f"http://{host}/v2/"), {})
         except HttpRequestError:
-            time.sleep(0.02)
-        else:
-            return
-    raise RuntimeError(log.read_text())
+            return False
+        return True
+
+    eventually(is_serving, f"the registry that writes {log}")

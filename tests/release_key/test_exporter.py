@@ -27,6 +27,7 @@ from tests.harness.documents import DAY, revoked_keys, sign, with_digest
 from tests.harness.grpc_org import GrpcOrg, error_of, now
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import secret
+from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.release_key.harness import listing
 
 pytestmark = pytest.mark.slow
@@ -51,7 +52,9 @@ class Site:
 
     def change(self, **changes: Any) -> None:
         proposal = self.served.propose(**changes)
-        self.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+        self.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(
+            MAX_WAIT_SECONDS
+        )
         self.served.witness()
 
     def release(self, by: str = "alice dan") -> Request:

@@ -10,8 +10,8 @@ import pytest
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.strict_json.values import digest_of
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 
 
 def set_up_release_key(team: ProcessOrg) -> tuple[list[str], list[str]]:

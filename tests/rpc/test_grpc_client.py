@@ -20,9 +20,9 @@ from quorumseal.rpc.rpc_failover import MAX_ANSWER_BYTES
 from quorumseal.rpc.transport import CoordinatorTimeBudget, Transport
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.attachments import Attachment
-from tests.harness.database_org import eventually
 from tests.harness.grpc_org import TLS, error_of
 from tests.harness.keys import secret
+from tests.harness.waiting import eventually, wait_for_event
 
 FILE = Attachment(data=bytes(20))
 NOBODY = "127.0.0.1:1"
@@ -51,7 +51,7 @@ class Liar(grpc.GenericRpcHandler):
     def _answer(self, _: bytes, context: grpc.ServicerContext) -> bytes:
         answer, self.calls = self.answers[min(self.calls, len(self.answers) - 1)], self.calls + 1
         if answer is None:
-            self.over.wait()
+            wait_for_event(self.over)
             return b""
         if isinstance(answer, QuorumsealError):
             context.set_trailing_metadata(((ERROR_TRAILER, write_error(answer, 9, PROSE)),))
@@ -71,7 +71,7 @@ def liar() -> Iterator[Liar]:
         server.start()
         yield handler
         handler.over.set()
-        server.stop(0).wait()
+        wait_for_event(server.stop(0))
 
 
 def read(transport: Transport) -> object:

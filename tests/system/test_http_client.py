@@ -14,6 +14,7 @@ from threading import Event
 import pytest
 
 from quorumseal.system.http_client import HttpClient, HttpRequestError, fetch, parse_http_url
+from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.harness.web import page, serving
 
 OK = b"HTTP/1.1 200 OK\r\n"
@@ -128,7 +129,7 @@ def test_a_bad_proxy_gives_no_answer(
 
 def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
     over = Event()
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [] * over.wait())
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [] * over.wait(MAX_WAIT_SECONDS))
     with pytest.raises(HttpRequestError, match="could not be resolved"):
         get("http://slow.example/", seconds=0.05)
     over.set()

@@ -24,9 +24,9 @@ from quorumseal.kernel.verifier import Bundle
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.system.http_client import parse_http_url
 from tests.harness.consumer_dir import ConsumerDir
-from tests.harness.database_org import eventually
 from tests.harness.documents import ARTIFACT
 from tests.harness.grpc_org import GrpcOrg
+from tests.harness.waiting import eventually, join_thread
 from tests.timestamps.authorities import FakeAuthority, RealAuthority, openssl, openssl_needed
 
 pytestmark = openssl_needed
@@ -55,7 +55,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         real.status = 200
         eventually((web / ANSWER).exists)
         stop.set()
-        service.join()
+        join_thread(service)
         with host.log() as (_, history):
             ceremony_state = load_ceremony(history, asked.digest)
         again = make_files(

@@ -9,7 +9,6 @@ import select
 import shutil
 import stat
 import subprocess
-import time
 import tty
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -19,6 +18,7 @@ import pytest
 
 from quorumseal.cli.command_table import COMMANDS
 from tests.harness.process_org import MAX_COMMAND_SECONDS, OPERATOR
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 from tests.keys.ssh import make_key, run, running_agent
 from tests.signer_agent.inspection.releases import junit, package
 from tests.windows.wine import GUEST, MixedOrg, Wine, agent_pipe, windows_path
@@ -135,10 +135,7 @@ def test_a_key_file_that_other_users_can_read_is_refused(org: MixedOrg) -> None:
 
 def wait_for_change(file: Path, before: bytes = b"") -> bytes:
     """Wait until a file exists with other content than ``before``, and return that content."""
-    deadline = time.monotonic() + MAX_COMMAND_SECONDS
-    while not file.exists() or file.read_bytes() == before:
-        assert time.monotonic() < deadline
-        time.sleep(0.2)
+    eventually(lambda: file.exists() and file.read_bytes() != before, pause=0.2)
     return file.read_bytes()
 
 
@@ -218,12 +215,15 @@ class Terminal:
         os.write(self._ours, f"{line}\r".encode())
 
     def finish(self) -> int:
-        while self._process.poll() is None:
+        def read_or_end() -> bool:
             if select.select([self._ours], [], [], 0.1)[0]:
                 try:
                     self.shown += os.read(self._ours, 4096)
                 except OSError:
-                    break
+                    return True
+            return self._process.poll() is not None
+
+        eventually(read_or_end)
         assert "Traceback" not in self.text
         return self._process.wait(MAX_COMMAND_SECONDS)
 
@@ -266,7 +266,7 @@ def test_join_starts_the_agent_now_and_at_login(org: MixedOrg) -> None:
     joining = org.spawn("bob-auditor", f"join {invitation} --at-login --yes")
     assert joining.stdout is not None
     shown = joining.stdout.read()  # Wine passes standard error on to the agent, so that stream never ends.
-    assert joining.wait() == 0, shown
+    assert joining.wait(MAX_WAIT_SECONDS) == 0, shown
     value = re.search(r"Run\\(quorumseal-agent-\w{8})", "".join(shown.split()))
     assert value, shown
     query = ["wine", "reg", "query", r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run", "/v", value[1]]

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.harness.process_org import MAX_COMMAND_SECONDS, ProcessOrg
+from tests.harness.waiting import join_thread
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 GUEST: Final = Path(__file__).with_name("guest")
@@ -115,4 +116,4 @@ def agent_pipe(wine: Wine, *, owner: str = "", is_silent: bool = False) -> Itera
             yield requests
         finally:
             server.kill()
-            thread.join()
+            join_thread(thread)

@@ -9,10 +9,10 @@ from coordinator.process.server_certificate import make_self_signed
 from coordinator.publishing.bundle_writer import BundleWriter
 from quorumseal.rpc.grpc_client import connect
 from quorumseal.rpc.invitations import SERVER_NAME
-from tests.harness.database_org import eventually
 from tests.harness.documents import sign
 from tests.harness.grpc_org import TLS, GrpcOrg, error_of
 from tests.harness.keys import secret
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 
 @pytest.mark.slow
@@ -28,7 +28,10 @@ def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(
             first.close()
             eventually(lambda: standby.api.calls_in_progress)
             transport.submit(sign(standby.draft("2.0"), "rita"), ())
-            assert (page.result().start, len(page.result().entries)) == (size, 1)
+            assert (page.result(MAX_WAIT_SECONDS).start, len(page.result(MAX_WAIT_SECONDS).entries)) == (
+                size,
+                1,
+            )
 
 
 def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:

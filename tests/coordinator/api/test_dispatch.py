@@ -20,9 +20,9 @@ from quorumseal.rpc.protobuf_conversion import SERVICE, write_duration, write_en
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Evidence
-from tests.harness.database_org import eventually
 from tests.harness.documents import sign
 from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, token_of
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 
 
 def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
@@ -31,7 +31,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
     served.callback(over.set)
 
     def nothing() -> Iterator[bytes]:
-        over.wait()
+        wait_for_event(over)
         yield from ()
 
     calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
@@ -167,7 +167,7 @@ def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
 ) -> None:
     is_free = threading.Event()
     served.callback(is_free.set)
-    served.writer.run(lambda _: is_free.wait())
+    served.writer.run(lambda _: is_free.wait(MAX_WAIT_SECONDS))
     monkeypatch.setattr(served.writer, "run", queued := Mock(wraps=served.writer.run))
     asked = wire.SubmitStatementRequest(
         statement=write_envelope(sign(served.draft(), "rita"))
@@ -177,7 +177,7 @@ def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
         assert call.future(asked, 0.05, token_of("dan")).code() is grpc.StatusCode.DEADLINE_EXCEEDED
     eventually(lambda: served.api.calls_in_progress == 0)
     is_free.set()
-    served.writer.run(lambda _: None).result()
+    served.writer.run(lambda _: None).result(MAX_WAIT_SECONDS)
     assert queued.call_count <= 4 + 2 + 3, "dan's, this test's, and membership's"
 
 

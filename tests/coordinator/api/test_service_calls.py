@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from coordinator.api.service_calls import AddOnCall
-from tests.harness.database_org import eventually
 from tests.harness.grpc_org import GrpcOrg, error_of
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_s
         assert transport.call_add_on("wait", b"") == b""
         assert answers[1].cancelled()
         answers[0].set_result(b"now")
-        assert waiting.result() == b"now"
+        assert waiting.result(MAX_WAIT_SECONDS) == b"now"
         waiting = threads.submit(transport.call_add_on, "wait", b"", wait_seconds=60)
         eventually(lambda: answers[2:])
         served.api.close()

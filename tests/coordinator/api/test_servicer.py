@@ -14,9 +14,9 @@ from quorumseal.rpc.protobuf_conversion import read_envelope
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES, SALT_BYTES, Attachment
 from quorumseal.statements.notes import DecisionNotes, Evidence
-from tests.harness.database_org import eventually
 from tests.harness.documents import names, sign
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, now
+from tests.harness.waiting import eventually
 
 
 def attached(size: int, filling: bytes = b"x") -> Attachment:

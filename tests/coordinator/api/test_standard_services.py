@@ -21,8 +21,8 @@ from coordinator.api.standard_services import (
 )
 from coordinator.process.limits import Limits
 from quorumseal.rpc.protobuf_conversion import SERVICE
-from tests.harness.database_org import eventually
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, token_of
+from tests.harness.waiting import eventually, wait_for_event
 
 SERVING, NOT_SERVING = HealthCheckResponse.SERVING, HealthCheckResponse.NOT_SERVING
 
@@ -38,7 +38,7 @@ def silence(served: GrpcOrg, *first: bytes) -> Iterator[bytes]:
 
     def messages() -> Iterator[bytes]:
         yield from first
-        over.wait()
+        wait_for_event(over)
 
     return messages()
 

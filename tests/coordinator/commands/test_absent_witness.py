@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.server.coordinator import running
-from tests.harness.database_org import eventually, refuses
+from tests.harness.database_org import refuses
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
     DIRECTORY,
@@ -21,6 +21,7 @@ from tests.harness.operator_cli import (
     settings,
 )
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 STATUS = DIRECTORY / "published/status.json"

@@ -13,9 +13,9 @@ import pytest
 from coordinator.artifacts.service import ArtifactSettings
 from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
 from quorumseal.addon_registry import COORDINATOR_TABLES
-from tests.harness.database_org import eventually
 from tests.harness.operator_cli import DIRECTORY, set_up
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.harness.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
 SETTINGS = (ROOT / "docs/reference/coordinator-settings.md").read_text()

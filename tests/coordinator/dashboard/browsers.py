@@ -10,9 +10,8 @@ import os
 import shutil
 import socket
 import subprocess
-import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, BinaryIO, Final, Literal, TypeAlias, cast
@@ -20,9 +19,10 @@ from typing import Any, BinaryIO, Final, Literal, TypeAlias, cast
 import pytest
 from playwright.sync_api import Page
 
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+
 BROWSERS: Final = ("chromium", "firefox") if os.environ.get("QUORUMSEAL_DEEP") else ("chromium",)
 ColorScheme: TypeAlias = Literal["light", "dark"]
-_MAX_WAIT_SECONDS: Final = 120
 _PREFERENCES: Final = {
     "marionette.port": 0,  # Firefox chooses a free port, and writes it to a file in the profile.
     "security.webauth.webauthn_enable_softtoken": True,
@@ -41,14 +41,6 @@ const [width, scheme] = arguments, page = gBrowser.selectedBrowser;
 page.style.minWidth = page.style.maxWidth = `${width}px`;
 page.browsingContext.prefersColorSchemeOverride = scheme;
 """
-
-
-def _wait_until(find: Callable[[], object], description: str) -> Any:
-    deadline = time.monotonic() + _MAX_WAIT_SECONDS
-    while not (found := find()):
-        assert time.monotonic() < deadline, f"Timed out while waiting for {description}"
-        time.sleep(0.1)
-    return found
 
 
 class Tab(ABC):
@@ -72,7 +64,7 @@ class Tab(ABC):
 
     def wait_for(self, expression: str) -> Any:
         """Wait until a JavaScript expression is truthy, and return its value."""
-        return _wait_until(lambda: self.evaluate(expression), expression)
+        return eventually(lambda: self.evaluate(expression), expression, pause=0.1)
 
     def wait_for_text(self, text: str) -> None:
         """Wait until the page shows a text."""
@@ -108,7 +100,7 @@ class FirefoxTab(Tab):
         self._appearance: tuple[int, ColorScheme] = (1280, "light")
         self._read()  # Firefox starts with a greeting.
         self.call("WebDriver:NewSession")
-        self.call("WebDriver:SetTimeouts", implicit=1000 * _MAX_WAIT_SECONDS, script=1000 * _MAX_WAIT_SECONDS)
+        self.call("WebDriver:SetTimeouts", implicit=1000 * MAX_WAIT_SECONDS, script=1000 * MAX_WAIT_SECONDS)
         self.call("WebDriver:SetWindowRect", width=1366, height=900)
 
     def call(self, command: str, **parameters: object) -> Any:
@@ -162,9 +154,9 @@ def open_firefox(profile: Path) -> Iterator[FirefoxTab]:
     environment, port_file = {**os.environ, "HOME": str(profile)}, profile / "MarionetteActivePort"
     with subprocess.Popen([program, *options], env=environment) as process:
         try:
-            port = _wait_until(lambda: port_file.exists() and port_file.read_text(), "Firefox to start")
+            port = eventually(lambda: port_file.exists() and port_file.read_text(), "Firefox to start")
             with (
-                socket.create_connection(("127.0.0.1", int(port)), 2 * _MAX_WAIT_SECONDS) as connection,
+                socket.create_connection(("127.0.0.1", int(port)), 2 * MAX_WAIT_SECONDS) as connection,
                 connection.makefile("rwb") as stream,
             ):
                 yield FirefoxTab(cast(BinaryIO, stream))

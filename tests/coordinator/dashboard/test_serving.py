@@ -20,7 +20,7 @@ from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings, read_dashboard_settings
 from quorumseal.errors import QuorumsealError, UserFacingError
 from tests.coordinator.dashboard.harness import DashboardHarness, FakeHost
-from tests.harness.database_org import eventually
+from tests.harness.waiting import eventually
 
 PROXY = 'url = "https://audit.acme.example"\n'
 
@@ -207,8 +207,8 @@ def test_who_sends_byte_by_byte_or_takes_no_answers_loses_the_connection(
     with closing(server.DashboardServer("127.0.0.1:0", answer)) as pages:
         pages.start()
         with socket.create_connection(("127.0.0.1", pages.port)) as caller, suppress(ConnectionError):
-            while not threading.Event().wait(0.02):  # else the test's own timeout ends it
-                caller.sendall(sent)
+            # ``sendall`` returns None, so only a ConnectionError ends this wait before its deadline.
+            eventually(lambda: caller.sendall(sent), "the server to disconnect", pause=0.02)
 
 
 def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Path) -> None:

@@ -17,12 +17,12 @@ from quorumseal.rpc.transport import Transport
 from quorumseal.statements.notes import RequestNotes
 from signer_agent.agent import Agent
 from tests.harness.agents import AgentFactory, code_of
-from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, request, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret
 from tests.harness.operator_cli import DIRECTORY, set_up_with_log, settings
 from tests.harness.process_org import ProcessOrg
+from tests.harness.waiting import eventually
 
 UNREACHABLE: Final = "coordinator.unreachable"
 

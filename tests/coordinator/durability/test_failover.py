@@ -20,9 +20,10 @@ from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
 from quorumseal.frozen import replace
 from tests.harness.cluster import Cluster, running_cluster, running_pooler
-from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.keys import key
 from tests.harness.operator_cli import DIRECTORY, run_operator_command, set_up_with_log, settings
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 
 pytestmark = pytest.mark.slow
 CANCEL_WAITS = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -50,7 +51,7 @@ def keep_only(survivor: str, db_org: DatabaseOrg, cluster: Cluster) -> None:
 
     The standby cannot take over, because another session holds the writer lock until the server stops.
     """
-    db_org.writer.run(lambda _: None).result()
+    db_org.writer.run(lambda _: None).result(MAX_WAIT_SECONDS)
     if survivor == "standby":
         db_org.writer.close()
         cluster.hold_lock(WRITER_LOCK)
@@ -73,11 +74,11 @@ def cut_off(writer: Writer) -> Iterator[None]:
 
     def pause() -> None:
         is_paused.set()
-        may_continue.wait()
+        wait_for_event(may_continue)
 
     try:
         with mock.patch.object(writer, "_tick", pause):
-            is_paused.wait()
+            wait_for_event(is_paused)
             yield
     finally:
         may_continue.set()
@@ -185,7 +186,7 @@ def test_a_commit_whose_wait_for_the_replica_is_canceled_is_not_acknowledged(
     answer = replicated.writer.run(lambda batch: batch.transaction.kv_put("note", "alice", b"text"))
     eventually(lambda: cluster.query(CANCEL_WAITS))
     with refuses("coordinator.cannot_write", "synchronous replication"):
-        answer.result()
+        answer.result(MAX_WAIT_SECONDS)
     cluster.add_replica()
 
 
@@ -262,7 +263,7 @@ def test_a_writer_needs_no_new_connection_to_keep_serving(
     def connect(*_: object, **__: object) -> None:
         is_connecting.set()
         if new_connections == "hang":
-            is_over.wait()
+            wait_for_event(is_over)
         raise psycopg.OperationalError("the name server does not answer")
 
     monkeypatch.setattr(psycopg, "connect", connect)

@@ -25,6 +25,7 @@ from tests.harness.agents import code_of
 from tests.harness.documents import approval, sign
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import ROLES
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000 if os.environ.get("QUORUMSEAL_DEEP") else 600)]
 
@@ -48,15 +49,18 @@ class Load:
             finally:
                 self._over.set()
         for future in self._threads:
-            future.result()
+            future.result(MAX_WAIT_SECONDS)
 
     def wait_for_progress(self) -> None:
         """Wait for real progress. Each caller's first response may already have been in flight."""
         enough = len(self.acknowledged) + 2 * CALLERS
-        while len(self.acknowledged) < enough:
+
+        def has_progressed() -> bool:
             for future in filter(Future.done, self._threads):
-                future.result()
-            time.sleep(0.01)
+                future.result(MAX_WAIT_SECONDS)
+            return len(self.acknowledged) >= enough
+
+        eventually(has_progressed)
 
     def _release(self) -> None:
         links = {who: self._site.link(who) for who in ("rita", "bob", "carol")}

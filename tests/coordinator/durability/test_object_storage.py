@@ -30,7 +30,6 @@ from quorumseal.statements.notes import RequestNotes
 from tests.coordinator.artifacts.test_artifact_service import LARGE, ask, cancel, download, upload
 from tests.coordinator.durability.cluster import CoordinatorCluster, is_acknowledged
 from tests.coordinator.server.test_coordinator import get
-from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.grpc_org import GrpcOrg, now
 from tests.harness.in_memory_org import ROLES
@@ -44,6 +43,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, join_thread
 
 pytestmark = pytest.mark.slow
 
@@ -166,7 +166,7 @@ def test_vetoes_and_revocations_work_while_the_storage_hangs(
             assert status != before
             eventually(lambda: (tmp_path / "web/status.json").read_bytes() == status)
             assert uploading.is_alive()
-        uploading.join()
+        join_thread(uploading)
         eventually(lambda: bucket.has("status.json", status))
 
 
@@ -255,7 +255,7 @@ def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_wi
             cancel(org, emergency)
             assert emergency.digest not in org.state.open_ceremonies
             assert not withdrawal.done()
-        withdrawal.result()
+        withdrawal.result(MAX_WAIT_SECONDS)
     assert not bucket.list(name)
 
 
@@ -364,7 +364,7 @@ def test_the_standby_completes_a_release_when_the_coordinator_is_killed_during_a
     def kill_halfway(done: int, size: int) -> None:
         if CHUNK_BYTES <= done < size:
             active.kill()
-            active.wait()
+            active.wait(MAX_WAIT_SECONDS)
 
     for content in (small, large):
         (tmp_path / "file").write_bytes(content)

@@ -8,10 +8,10 @@ import time
 import pytest
 
 from tests.coordinator.durability.cluster import CoordinatorCluster, is_acknowledged
-from tests.harness.database_org import eventually
 from tests.harness.documents import approval, sign
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import ROLES
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

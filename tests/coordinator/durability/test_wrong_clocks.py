@@ -10,11 +10,11 @@ import pytest
 from coordinator.storage.storage import Storage
 from tests.coordinator.durability.cluster import UNREACHABLE, CoordinatorCluster
 from tests.harness.agents import code_of
-from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, HOUR, approval, sign
 from tests.harness.fake_clock import set_clock
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import ROLES
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -13,10 +13,11 @@ from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.rpc.transport import LogPage
-from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import key, secret
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 ORIGIN = "log.acme.example/1"
 
@@ -72,7 +73,7 @@ def test_not_even_time_writes_into_a_log_that_was_set_back(db_org: DatabaseOrg) 
 def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db_org: DatabaseOrg) -> None:
     replica = roll_back(db_org, loses_mark=True, in_place=True)
     with refuses("log.rewound", "a member has seen 8"):
-        db_org.writer.cosign(db_org.checkpoint()).result()
+        db_org.writer.cosign(db_org.checkpoint()).result(MAX_WAIT_SECONDS)
     db_org.restart()
     with refuses("log.rewound"):
         db_org.submit_request(version="2.0")
@@ -84,15 +85,19 @@ def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db
 def test_only_the_logs_own_key_can_stop_it(db_org: DatabaseOrg) -> None:
     earlier = db_org.cosignature("bob")
     db_org.release()
-    db_org.writer.cosign(earlier).result()
+    db_org.writer.cosign(earlier).result(MAX_WAIT_SECONDS)
     with refuses("log.proof"):
-        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 99, bytes(32)), secret("mallory"))).result()
+        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 99, bytes(32)), secret("mallory"))).result(
+            MAX_WAIT_SECONDS
+        )
     db_org.release("2.0")
 
 
 def test_a_second_history_ends_a_log_and_the_next_one_goes_on(db_org: DatabaseOrg) -> None:
     with refuses("log.rewound", "two histories"):
-        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result()
+        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result(
+            MAX_WAIT_SECONDS
+        )
     with refuses("log.rewound"):
         db_org.submit_request()
     db_org.change(log=witnessed_log(origin="log.acme.example/2"))

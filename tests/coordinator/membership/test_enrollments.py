@@ -11,11 +11,11 @@ from quorumseal.frozen import replace
 from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.statements.policy_settings import AgentKey
-from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, signer
 from tests.harness.grpc_org import TLS, GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import key, secret
+from tests.harness.waiting import eventually
 
 
 def enrolled(served: GrpcOrg) -> list[tuple[str, object]]:

@@ -27,8 +27,8 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.system.settings import reading_settings
 from tests.coordinator.notifications.harness import mail_receiver, web_receiver
-from tests.harness.database_org import eventually
 from tests.harness.grpc_org import GrpcOrg
+from tests.harness.waiting import eventually, join_thread
 
 SECRETS = [f"whsec_{b64encode(bytes([byte]) * 24).decode()}" for byte in range(3)]
 MESSAGE = Message(
@@ -214,7 +214,7 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
             served.submit_request("2.0")
             eventually(lambda: len(mail.mails) == 3)
             stop.set()
-        service.join()
+        join_thread(service)
     assert {message["Subject"] for message in mail.mails} == {
         "Please review widget 1.0",
         "Please review widget 2.0",

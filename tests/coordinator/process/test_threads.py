@@ -7,6 +7,7 @@ import pytest
 
 from coordinator.process.threads import BatchQueue, Worker
 from quorumseal.errors import QuorumsealError
+from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
 def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
@@ -18,7 +19,7 @@ def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
     waiting.complete_oldest(1)
     assert waiting.wait(0) == ["b", "c"]
     waiting.fail_all(QuorumsealError("some.code"))
-    assert first.result() == 1
+    assert first.result(MAX_WAIT_SECONDS) == 1
     assert isinstance(last.exception(), QuorumsealError)
     assert waiting.oldest_seconds == 0
 
@@ -48,7 +49,7 @@ def test_no_error_ends_a_worker_and_closing_waits_for_no_pause(
     worker = Worker("test", work)
     worker.start()
     for _ in range(3):
-        calls.get()
+        calls.get(timeout=MAX_WAIT_SECONDS)
         worker.wake()
     worker.close()
     assert not worker.is_alive

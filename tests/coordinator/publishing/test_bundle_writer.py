@@ -12,10 +12,11 @@ import pytest
 from coordinator.publishing.bundle_writer import BundleWriter, PublishDirectory
 from quorumseal.kernel.status_file import open_status
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
-from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import secret
+from tests.harness.waiting import eventually
 
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 

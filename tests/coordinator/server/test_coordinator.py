@@ -15,9 +15,9 @@ from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.settings import port_of
 from quorumseal.addon_api.host_interfaces import AddOnHost
 from quorumseal.errors import UserFacingError
-from tests.harness.database_org import eventually
 from tests.harness.documents import sign
 from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, set_up_with_log, settings
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

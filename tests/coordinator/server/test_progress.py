@@ -15,7 +15,6 @@ from quorumseal.frozen import replace
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from tests.coordinator.server.test_coordinator import get
-from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
@@ -26,6 +25,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.harness.waiting import eventually
 from tests.rules.delivery_helpers import SIGNERS, SITE, notes_with
 
 HOUR = timedelta(hours=1)

@@ -16,6 +16,7 @@ from quorumseal.addon_api.host_interfaces import reporting, start_services
 from quorumseal.errors import UserFacingError
 from quorumseal.system.settings import reading_settings, require_known_tables
 from tests.harness.grpc_org import GrpcOrg
+from tests.harness.waiting import join_thread
 
 
 def host_of(served: GrpcOrg) -> SubscriberHost:
@@ -41,7 +42,7 @@ def test_a_service_that_is_missing_or_crashes_stops_no_other(
     monkeypatch.setitem(sys.modules, "honest", SimpleNamespace(serve=lambda _, stop: stop.set()))
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         for thread in start_services(["missing", "crashing", "honest"], host_of(served), stop):
-            thread.join()
+            join_thread(thread)
     assert stop.is_set()
     assert {record.name for record in caplog.records if record.exc_info} == {
         "the add-on missing",
@@ -64,7 +65,7 @@ def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
 
     (file := tmp_path / "coordinator.toml").write_text("[clock]\nurl = 1")
     monkeypatch.setitem(sys.modules, "quorumseal_addons.clock.service", SimpleNamespace(serve=serve))
-    start_services(["quorumseal_addons.clock.service"], Mock(), threading.Event())[0].join()
+    join_thread(start_services(["quorumseal_addons.clock.service"], Mock(), threading.Event())[0])
     assert caplog.messages[0].startswith("the add-on clock: disabled until the next restart: ")
     assert "clock.url" in caplog.messages[0]
 

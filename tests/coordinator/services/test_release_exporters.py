@@ -21,9 +21,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rpc.transport import PendingDelivery
-from tests.harness.database_org import eventually
 from tests.harness.documents import sign, with_digest
 from tests.harness.grpc_org import GrpcOrg
+from tests.harness.waiting import eventually
 
 
 class Site:

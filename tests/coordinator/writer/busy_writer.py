@@ -15,6 +15,7 @@ from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.in_memory_org import ROLES, first_proposal
 from tests.harness.keys import secret
+from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
 def ask(version: str, batch: Batch) -> str:
@@ -48,7 +49,7 @@ def main(database: str, directory: str) -> None:
     for number in count():
         for answer in [writer.run(partial(ask, f"{os.getpid()}.{number}.{index}")) for index in range(4)]:
             if answer.exception() is None:
-                os.write(1, f"{answer.result()}\n".encode())
+                os.write(1, f"{answer.result(MAX_WAIT_SECONDS)}\n".encode())
             else:
                 assert getattr(answer.exception(), "code", "").startswith("coordinator."), answer.exception()
                 time.sleep(0.01)

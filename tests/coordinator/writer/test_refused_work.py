@@ -12,10 +12,11 @@ from coordinator.process.clock import LogClock
 from coordinator.storage.errors import CannotWriteError
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
-from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import sign
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import secret
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 DISK_FULL = CannotWriteError("No space left on device")
 
@@ -29,7 +30,7 @@ def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(db_org: D
         batch.state_machine.adopt_policy(proposal)
 
     with pytest.raises(ValueError, match="starts a new log"):
-        db_org.writer.run(append_and_begin).result()
+        db_org.writer.run(append_and_begin).result(MAX_WAIT_SECONDS)
     db_org.check_stored()
 
 
@@ -60,7 +61,7 @@ def test_an_outage_lasts_until_the_disk_has_room_again(
     writer, check_free_space = db_org.writer, Mock(side_effect=DISK_FULL)
     with monkeypatch.context() as patch:
         patch.setattr(writer.storage.engines, "check_free_space", check_free_space)
-        writer.run(lambda _: writer._record_failure(DISK_FULL)).result()
+        writer.run(lambda _: writer._record_failure(DISK_FULL)).result(MAX_WAIT_SECONDS)
         eventually(lambda: check_free_space.call_count > 1 or not writer.obstacles())
         assert [obstacle.code for obstacle in writer.obstacles()] == [DISK_FULL.code]
     eventually(lambda: not writer.obstacles())

@@ -19,7 +19,8 @@ from coordinator.log.rollback_detector import find_rollback
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
-from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 
 pytestmark = pytest.mark.slow
 on_postgresql = pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)
@@ -48,7 +49,7 @@ def test_a_file_has_one_coordinator(db_org: DatabaseOrg) -> None:
 def test_a_standby_takes_no_work_until_the_writer_has_gone(db_org: DatabaseOrg) -> None:
     standby, asked = db_org.start(has_mark=False), db_org.submit_request()
     with refuses("coordinator.standby"):
-        standby.run(lambda _: None).result()
+        standby.run(lambda _: None).result(MAX_WAIT_SECONDS)
     assert [coordinator.writes for coordinator in standby.storage.coordinators()] == [True, False]
     db_org.writer.close()
     eventually(lambda: standby.is_serving)
@@ -63,7 +64,9 @@ def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_b
 ) -> None:
     ending = "SELECT pg_terminate_backend(pg_backend_pid())"
     with refuses("coordinator.cannot_write"):
-        db_org.writer.run(lambda batch: batch.transaction.connection.exec_driver_sql(ending)).result()
+        db_org.writer.run(lambda batch: batch.transaction.connection.exec_driver_sql(ending)).result(
+            MAX_WAIT_SECONDS
+        )
     eventually(lambda: db_org.writer.is_serving)
     db_org.release()
     db_org.check_stored()
@@ -76,9 +79,9 @@ def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 0.5)
     silence = "SET client_connection_check_interval = 100", "SELECT pg_sleep(1000)"
     with refuses("coordinator.cannot_write"):
-        db_org.writer.run(
-            lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]
-        ).result()
+        db_org.writer.run(lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]).result(
+            MAX_WAIT_SECONDS
+        )
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 8)
     eventually(lambda: db_org.writer.is_serving)
 
@@ -92,7 +95,7 @@ def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_run
 
     def freeze(batch: Batch) -> None:
         batch.transaction.connection.exec_driver_sql("SET LOCAL idle_in_transaction_session_timeout = 0")
-        thawed.wait()
+        wait_for_event(thawed)
 
     frozen = db_org.writer.run(freeze)
     try:
@@ -100,7 +103,7 @@ def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_run
     finally:
         thawed.set()
     with refuses("coordinator.cannot_write"):
-        frozen.result()
+        frozen.result(MAX_WAIT_SECONDS)
 
 
 @on_postgresql

@@ -13,9 +13,10 @@ from coordinator.writer.writer import Batch
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
 from quorumseal.statements.attachments import Attachment
-from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY, sign
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 
 HOUR = timedelta(hours=1)
 
@@ -27,10 +28,10 @@ def one_batch(db_org: DatabaseOrg) -> Iterator[None]:
 
     def linger(_: Batch) -> None:
         began.set()
-        go.wait()
+        wait_for_event(go)
 
     db_org.writer.run(linger)
-    began.wait()
+    wait_for_event(began)
     yield
     go.set()
 
@@ -76,7 +77,7 @@ def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbors_nothing(
         InMemoryOrg.submit(db_org, sign(request, "rita"))
     db_org.submit(sign(bad, "rita"))
     db_org.check_stored()
-    assert db_org.writer.run(lambda batch: batch.transaction.kv_items("kind")).result() == {}
+    assert db_org.writer.run(lambda batch: batch.transaction.kv_items("kind")).result(MAX_WAIT_SECONDS) == {}
 
 
 def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(db_org: DatabaseOrg) -> None:
@@ -86,8 +87,8 @@ def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(db_o
     with one_batch(db_org):
         answers = [send(db_org, db_org.draft(version="1"), break_it), send(db_org, db_org.draft(version="2"))]
     with refuses("coordinator.storage"):
-        answers[0].result()
-    answers[1].result()
+        answers[0].result(MAX_WAIT_SECONDS)
+    answers[1].result(MAX_WAIT_SECONDS)
     assert [
         ceremony_state.request.version for ceremony_state in db_org.head.state.open_ceremonies.values()
     ] == ["2"]
@@ -102,7 +103,7 @@ def test_a_full_disk_is_a_error_and_with_room_it_goes_on(db_org: DatabaseOrg) ->
     large, asked = Attachment.of(bytes(1 << 20), salt=bytes(16)), db_org.draft()
     allow_pages(1)
     with refuses("coordinator.cannot_write", "disk is full"):
-        send(db_org, asked, lambda batch: batch.transaction.put_attachment(large)).result()
+        send(db_org, asked, lambda batch: batch.transaction.put_attachment(large)).result(MAX_WAIT_SECONDS)
     db_org.check_stored()
     allow_pages(100_000)
     db_org.submit(sign(asked, "rita"))
@@ -122,7 +123,7 @@ def test_closing_finishes_what_was_taken_and_takes_no_more(db_org: DatabaseOrg) 
 def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(db_org: DatabaseOrg) -> None:
     db_org.writer.watch(lambda _: [][0])
     with refuses("coordinator.closing"):
-        send(db_org, db_org.draft()).result()
+        send(db_org, db_org.draft()).result(MAX_WAIT_SECONDS)
     assert isinstance(db_org.writer.failure, IndexError)
     assert not db_org.writer.is_serving
 
@@ -163,9 +164,9 @@ def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) 
     db_org.stop()
     db_org.clock_error = 1000 * DAY
     db_org.restart(agreed=False)
-    db_org.writer.run(lambda batch: batch.transaction.kv_put("kind", "name", b"")).result()
+    db_org.writer.run(lambda batch: batch.transaction.kv_put("kind", "name", b"")).result(MAX_WAIT_SECONDS)
     with refuses("coordinator.read_only", "not been confirmed by any caller"):
-        db_org.writer.run(lambda batch: batch.state_machine.process_timers()).result()
+        db_org.writer.run(lambda batch: batch.state_machine.process_timers()).result(MAX_WAIT_SECONDS)
     db_org.check_stored()
 
 

@@ -61,6 +61,7 @@ from tests.harness.in_memory_org import ROLES, SETTINGS
 from tests.harness.keys import key, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, rsa_key
 from tests.harness.org_with_findings import SCRIPT
+from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.policy.harness import enrollment
 
 _Result = TypeVar("_Result")
@@ -124,7 +125,7 @@ class _Site:
         if self._database.serialize() != self._stored:
             try:
                 check_honest(may_change, "it was refused, and has changed the database")
-                self.writer.run(run_maintenance).result()
+                self.writer.run(run_maintenance).result(MAX_WAIT_SECONDS)
                 self.membership.refresh()
                 self.membership.directory.pending(at=_NOW)
             finally:

@@ -40,6 +40,7 @@ from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_
 from tests.harness.agents import branch_of
 from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
+from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.release_key.threshold.harness import ThresholdHarness, agent_key, dealt, plan_for
 
 
@@ -117,7 +118,7 @@ class _Rounds(ThresholdHarness):
     def _enter(self, name: str, holder: KeyShareHolder, answer: HolderResponse | None) -> None:
         def take(asked: Future[bytes]) -> None:
             try:
-                question = self._carry(asked.result())
+                question = self._carry(asked.result(MAX_WAIT_SECONDS))
                 given = respond_or_refuse(holder, question, check_shown)
                 self._check_given(question, given)
                 self._enter(name, holder, given)
@@ -161,7 +162,10 @@ class _Rounds(ThresholdHarness):
         order = self._carry(write_message(KeyGenerationRequest(names=names("alice bob"), needed=2)))
         made = self.call("alice", KEY_GENERATION_RPC, order)
         self.keeper.work()
-        return Key.of(read_threshold_key(self._carry(made.result())).public_key).id in self.papers
+        return (
+            Key.of(read_threshold_key(self._carry(made.result(MAX_WAIT_SECONDS))).public_key).id
+            in self.papers
+        )
 
     def sign_one(self) -> bool:
         self._start("alice bob")

@@ -3,7 +3,6 @@
 
 import socket
 import subprocess
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 
@@ -12,11 +11,10 @@ import pytest
 from quorumseal.frozen import Frozen, replace
 from tests.harness.documents import subject
 from tests.harness.process_org import free_address
+from tests.harness.waiting import eventually
 from tests.release_key.platform_signing.formats import PackageFormat
 from tests.release_key.platform_signing.harness import SigningHarness, find_missing, open_workshop
 from tests.release_key.platform_signing.releases import Releases
-
-_MAX_START_SECONDS = 120
 
 
 class Service(Frozen, kw_only=True):
@@ -100,11 +98,10 @@ def serving(service: Service, workshop: SigningHarness) -> Iterator[None]:
         ) as server,
     ):
         try:
-            end = time.monotonic() + _MAX_START_SECONDS
-            while not _is_listening(int(port)):
-                assert server.poll() is None, log.read_text()
-                assert time.monotonic() < end, log.read_text()
-                time.sleep(0.02)
+            eventually(
+                lambda: _is_listening(int(port)) or server.poll() is not None, f"the server that writes {log}"
+            )
+            assert server.poll() is None, log.read_text()
             yield
         finally:
             server.kill()

@@ -3,7 +3,6 @@
 
 import os
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future, wait
 from contextlib import ExitStack, closing, contextmanager
@@ -37,10 +36,10 @@ from signer_agent.context import AgentAddOnHost
 from signer_agent.release_key.threshold.holder import KeyShareHolder, StoredShares
 from signer_agent.release_key.threshold.holder_service import respond_or_refuse
 from tests.harness.agents import AgentFactory
-from tests.harness.database_org import eventually
 from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY
 from tests.harness.keys import secret
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 HOLDERS = "alice bob carol dan"
 Change = Callable[[HolderResponse], HolderResponse | None]
@@ -156,13 +155,19 @@ class ThresholdHarness:
                 while not (stop.is_set() or wait(calls[-1:], 0.02).done):
                     pass
                 answer = (
-                    change(respond_or_refuse(holder, calls[-1].result(), print)) if calls[-1].done() else None
+                    change(respond_or_refuse(holder, calls[-1].result(MAX_WAIT_SECONDS), print))
+                    if calls[-1].done()
+                    else None
                 )
 
     def work_until(self, holds: Callable[[], object]) -> None:
-        while not holds():
+        def work_unless_done() -> bool:
+            if holds():
+                return True
             self.keeper.work()
-            time.sleep(0.01)
+            return False
+
+        eventually(work_unless_done)
 
     @contextmanager
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:

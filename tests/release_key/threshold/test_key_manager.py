@@ -20,6 +20,7 @@ from quorumseal.release_key.threshold_protocol import (
     write_message,
 )
 from tests.harness.documents import names
+from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.release_key.threshold.harness import (
     HOLDERS,
     KEY,
@@ -101,7 +102,7 @@ def test_a_new_key_names_those_who_keep_it_from_being_made(
 ) -> None:
     site.run("alice carol", {"carol": change})
     with pytest.raises(QuorumsealError, match=said):
-        order(site).result()
+        order(site).result(MAX_WAIT_SECONDS)
 
 
 def test_only_the_root_has_keys_made_and_not_without_end(
@@ -112,7 +113,7 @@ def test_only_the_root_has_keys_made_and_not_without_end(
     with pytest.raises(QuorumsealError, match=r"caller\.not_allowed"):
         order(site, by="rita")
     for _ in range(3):
-        read_threshold_key(order(site).result()).check_confirmations()
+        read_threshold_key(order(site).result(MAX_WAIT_SECONDS)).check_confirmations()
     assert len([paper for paper in site.papers if paper.startswith("sha256:")]) == 2
 
 

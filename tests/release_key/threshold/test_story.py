@@ -3,20 +3,23 @@
 
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
 
 from tests.harness.process_org import ProcessOrg, open_process_org
+from tests.harness.waiting import eventually
 
 
 def fetch_signed(team: ProcessOrg, version: str) -> bytes:
     """Return the key that signed."""
     directory = team.computer("consumer") / f"widget@{version}.signatures"
-    while not directory.exists():
-        time.sleep(1)
+
+    def fetch_signatures() -> bool:
         team.run("alice", f"fetch widget@{version} --to {directory.parent}", exit_code=None)
+        return directory.exists()
+
+    eventually(fetch_signatures, pause=0.5)
     line = "ssh-keygen -Y verify -f release-key.ssh -I acme -n file -s SHA256SUMS.ssh.sig"
     subprocess.run(line.split(), input=(directory / "SHA256SUMS").read_bytes(), cwd=directory, check=True)
     return (directory / "release-key.pem").read_bytes()
@@ -39,8 +42,7 @@ def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> Non
         assert team.run("alice", "release-key reshare", exit_code=2).code == "usage.no_terminal"
         for name in ("alice", "bob"):
             assert "New holders: carol (agent " in team.run(name, "release-key reshare --yes").text
-        while (team.computer("alice") / ".quorumseal" / "key-shares.json").exists():
-            time.sleep(0.1)
+        eventually(lambda: not (team.computer("alice") / ".quorumseal" / "key-shares.json").exists())
         agents["alice"].terminate()
         team.finish(agents["alice"])
         team.release("2.0")

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, open_process_org
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -27,8 +27,8 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.proposals import Proposal, sign_proposal
 from quorumseal.statements.size_limits import MIB, RELEASE_BYTES, policy_bytes
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, open_process_org
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 pytestmark = pytest.mark.slow
 
@@ -72,7 +72,7 @@ class OldOrg:
             with closing(writer):
                 writer.start()
                 writer.clock.record_agreement()
-                writer.run(adopt).result()
+                writer.run(adopt).result(MAX_WAIT_SECONDS)
         self.team.serve()
         for name in (
             "alice",

@@ -5,11 +5,9 @@ import os
 import re
 import shutil
 from argparse import Namespace
-from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from subprocess import TimeoutExpired
 from typing import Any
 
 import pytest
@@ -34,6 +32,7 @@ from tests.harness.keys import key
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.unchecked_log import UncheckedLog
+from tests.harness.waiting import eventually
 from tests.policy.harness import first_proposal
 
 pytestmark = pytest.mark.slow
@@ -271,10 +270,13 @@ def test_a_team_recovers_from_a_coordinator_that_showed_a_block_to_one_administr
     keyboard, terminal = os.openpty()
     try:
         process = team.spawn("bob", join, stdin=terminal)
-        while process.poll() is None:  # The prompt discards whatever was typed before it appeared.
+
+        def confirm() -> bool:
             os.write(keyboard, b"yes\n")
-            with suppress(TimeoutExpired):
-                process.wait(0.5)
+            return process.poll() is not None
+
+        # The prompt discards whatever was typed before it appeared.
+        eventually(confirm, pause=0.5)
         assert "The new log blocks keys of carol" in team.finish(process).text
     finally:
         os.close(keyboard)

@@ -13,8 +13,8 @@ from pathlib import Path
 from threading import Event
 from typing import Any, Final
 
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually, wait_for_event
 from tests.harness.web import QuietHandler, http_server
 from tests.signer_agent.publisher.harness import run_program
 
@@ -163,7 +163,7 @@ class Auditor:
         """Suspend the agent at the end of its next check, until the block ends."""
         self.receiver.has_suspended.clear()
         self.receiver.process_to_suspend = self._process.pid
-        self.receiver.has_suspended.wait()
+        wait_for_event(self.receiver.has_suspended)
         try:
             yield
         finally:

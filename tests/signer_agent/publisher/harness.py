@@ -14,13 +14,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from hashlib import sha1
 from pathlib import Path
-from time import sleep
 from typing import Final
 from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
 from tests.harness.process_org import CommandResult, free_address
+from tests.harness.waiting import eventually
 from tests.signer_agent.inspection.archives import entry, tgz
 
 PROGRAMS: Final = Path(sys.executable).parent
@@ -101,13 +101,14 @@ def serving(address: str, directory: Path, *words: str | Path) -> Iterator[None]
     host, port = address.split(":")
     log = directory / "server.log"
     with log.open("w") as output, subprocess.Popen(words, stdout=output, stderr=output) as server:
+
+        def is_listening() -> bool:
+            assert server.poll() is None, log.read_text()
+            with socket.socket() as probe:
+                return probe.connect_ex((host, int(port))) == 0
+
         try:
-            while True:
-                assert server.poll() is None, log.read_text()
-                with socket.socket() as probe:
-                    if probe.connect_ex((host, int(port))) == 0:
-                        break
-                sleep(0.05)
+            eventually(is_listening)
             yield
         finally:
             server.kill()

@@ -15,9 +15,9 @@ import pytest
 
 from tests.ci.harness.oidc_job import add_job, run_job
 from tests.docs.guide import Guide
-from tests.harness.database_org import eventually
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.process_org import CommandResult, ProcessOrg, free_address
+from tests.harness.waiting import eventually
 from tests.release_key.platform_signing.formats import windows_program
 from tests.release_key.platform_signing.harness import EXAMPLE
 from tests.release_key.test_story import set_up_release_key

@@ -27,6 +27,7 @@ from signer_agent.service import doctor_checks
 from signer_agent.signing.statements import now
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, open_agent_factory
 from tests.harness.documents import GOOD, HOUR, subject
+from tests.harness.waiting import join_thread
 from tests.rules.delivery_helpers import INDEX, SIGNERS, SITE, notes_with, publish, release_again, status
 
 pytestmark = pytest.mark.slow
@@ -116,7 +117,7 @@ class Site:
 def join_worker(name: str = "index") -> None:
     for thread in threading.enumerate():
         if thread.name == name:
-            thread.join()
+            join_thread(thread)
 
 
 @pytest.fixture

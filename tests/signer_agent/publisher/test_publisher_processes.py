@@ -19,7 +19,8 @@ from signer_agent.home.home import AgentHome
 from signer_agent.releases.release_argument import ReleaseId
 from signer_agent.releases.release_history import approved_releases
 from tests.harness.fake_clock import set_clock
-from tests.harness.process_org import MAX_COMMAND_SECONDS, TARGET, ProcessOrg, open_process_org
+from tests.harness.process_org import TARGET, ProcessOrg, open_process_org
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 pytestmark = pytest.mark.slow
 
@@ -63,7 +64,7 @@ class Team:
 
     def restart(self, name: str, while_down: Callable[[], object] = lambda: None) -> None:
         os.kill(self.processes[name].pid, signal.SIGKILL)
-        assert self.processes[name].wait() == -signal.SIGKILL
+        assert self.processes[name].wait(MAX_WAIT_SECONDS) == -signal.SIGKILL
         while_down()
         if name == "publisher":
             self.start_publisher()
@@ -107,14 +108,6 @@ class Team:
         return {file.name: file.read_text() for file in (self.registry / "served").iterdir()}
 
 
-def wait_until(condition: Callable[[], bool], seconds: float = MAX_COMMAND_SECONDS) -> None:
-    ends_at = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > ends_at:
-            raise TimeoutError
-        time.sleep(0.02)
-
-
 @pytest.fixture
 def org(tmp_path: Path) -> Iterator[ProcessOrg]:
     with open_process_org(tmp_path) as team:
@@ -138,12 +131,12 @@ def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_deliv
     assert "carol, bob approved widget 1.0" in shown or "bob, carol approved widget 1.0" in shown
     assert "widget-pypi pypi:widget" in shown
     assert "Under the current policy" not in shown
-    wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
+    eventually(lambda: team.states("1.0") == {"1.0": "delivered"})
     assert team.served() == {"1.0": "widget 1.0\n"}
     assert "already been delivered" in org.run("bob", "publish widget@1.0 --yes").text
 
     team.revoke("1.0")
-    wait_until(lambda: team.states("1.0") == {"1.0": "withdrawn"})
+    eventually(lambda: team.states("1.0") == {"1.0": "withdrawn"})
     assert org.run("bob", "publish widget@1.0 --yes", exit_code=3).code == "publish.stopped"
     assert team.served() == {}
     assert not (team.registry / "forbidden").exists()
@@ -160,7 +153,7 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     assert (stopped.code, team.states("1.0")) == ("review.warnings", {"1.0": "needs-publish"})
     assert "Under the current policy" in stopped.text
     org.run("bob", stopped.err.splitlines()[-1].strip().removeprefix("quorumseal "))
-    wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
+    eventually(lambda: team.states("1.0") == {"1.0": "delivered"})
 
 
 @pytest.mark.timeout(3600)
@@ -196,7 +189,7 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
             org.run("carol", f"approve widget@{version} --yes", exit_code=None)
         kill("after approving", 2)
         with suppress(TimeoutError):
-            wait_until((team.registry / "started" / version).exists, 10)
+            eventually((team.registry / "started" / version).exists, seconds=10)
         kill("around the upload", 0.5)
         kill("while recovering", 2)
         if number % 4 == 1:
@@ -205,10 +198,10 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
             team.restart("publisher", revoke_one)
         kill("after a revocation" if number % 2 else "while recovering", 0.5)
 
-    wait_until(lambda: team.is_idle(*valid, *revoked))
+    eventually(lambda: team.is_idle(*valid, *revoked))
     for _ in range(2):
         team.skip(timedelta(minutes=6))
-        wait_until(lambda: team.is_idle(*valid, *revoked))
+        eventually(lambda: team.is_idle(*valid, *revoked))
     states = team.states(*valid, *revoked)
     print(dict(kills), dict(Counter(map(str, states.values()))))  # noqa: T201 - pytest shows this after a failure
     assert (set(states), states["1.0"]) == ({*valid, *revoked}, "needs-publish")
@@ -221,7 +214,7 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
             shown = org.run("bob", f"show widget@{version}", exit_code=None).text
             assert f"quorumseal publish widget@{version}" in shown
             org.run("bob", f"publish widget@{version} --yes")
-    wait_until(lambda: {*team.states(*valid).values()} <= {"delivered"})
+    eventually(lambda: {*team.states(*valid).values()} <= {"delivered"})
     assert team.served() == {version: f"widget {version}\n" for version in valid}
     assert not (team.registry / "forbidden").exists()
     assert "Traceback" not in (org.computer("publisher") / "output").read_text()

@@ -52,6 +52,7 @@ from tests.harness.documents import (
 from tests.harness.grpc_org import GrpcOrg, now
 from tests.harness.in_memory_org import POLICY, SETTINGS, first_proposal
 from tests.harness.keys import secret
+from tests.harness.waiting import MAX_WAIT_SECONDS
 
 SCRIPT: Final = Finding(
     code="install-script",
@@ -113,7 +114,7 @@ class PhoneHarness(GrpcOrg):
             lambda batch: batch.state_machine.adopt_policy(
                 first_proposal(at=now(), signers=signers, rules=rules, notes=settings)
             )
-        ).result()
+        ).result(MAX_WAIT_SECONDS)
         self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
         app = make_app(self.host, DashboardSettings(approval_page=PAGE))
         pages = self.enter_context(closing(DashboardServer("127.0.0.1:0", app)))

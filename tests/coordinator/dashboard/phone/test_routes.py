@@ -24,6 +24,7 @@ from tests.coordinator.dashboard.phone.harness import PhoneHarness
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import approval, revoked_keys, signer
 from tests.harness.grpc_org import enrollment_of, error_of, now
+from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
 def call(acme: PhoneHarness, path: str, sent: Envelope | bytes | None = None, origin: str = PAGE) -> Any:
@@ -85,7 +86,7 @@ def test_old_links_stop_working_when_their_passkey_leaves_the_policy(
     signers += [signer("pia/2/phone", "product")] if fate == "replaced" else []
     revoked = () if fate == "left" else revoked_keys("pia/phone")
     proposal = acme.propose(signers=tuple(signers), revoked_keys=revoked)
-    acme.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
+    acme.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
     assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
     assert len(read(acme, asked.digest, "quinn", quinns)["attachments"]) == 1
 

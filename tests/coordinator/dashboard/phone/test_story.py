@@ -10,8 +10,8 @@ from tests.coordinator.dashboard.phone.harness import emailed_link
 from tests.coordinator.dashboard.phone.test_warned_release import SETTINGS
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.harness.cluster import is_listening
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -11,8 +11,8 @@ import pytest
 from tests.coordinator.dashboard.phone.firefox_phone import Phone
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.harness.cluster import is_listening
-from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.waiting import eventually
 from tests.signer_agent.inspection.releases import junit, package
 
 pytestmark = pytest.mark.slow

@@ -15,6 +15,8 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
 
+from tests.harness.waiting import join_thread
+
 Install = Callable[[Sequence[Path]], list[Path | None]]
 
 _MAX_SECONDS = 600
@@ -90,7 +92,7 @@ def download_with_uv(archives: Sequence[Path]) -> list[Path | None]:
             return [_install_one_with_uv(path, f"{address}/{path.relative_to(root)}") for path in archives]
         finally:
             server.shutdown()
-            thread.join()
+            join_thread(thread)
 
 
 def install_with_npm(archives: Sequence[Path]) -> list[Path | None]:
