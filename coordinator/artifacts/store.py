@@ -2,6 +2,9 @@
 """The interface for storing complete files by their SHA-256 hash, in a directory or in object storage.
 
 Files are named only by their hashes, so a hostile artifact name never reaches a file system.
+
+Partial uploads stay on the local disk. A file reaches the store only after its hash is verified, so the rules
+for quotas and deletion are the same for both kinds of storage.
 """
 
 import os

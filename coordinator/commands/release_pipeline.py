@@ -3,6 +3,9 @@
 
 These options only draft the first policy. They grant nothing until the initial signers have read and signed
 that policy.
+
+``--job`` and ``--account`` take numeric IDs. Looking up names would require a token on the coordinator.
+Taking the IDs from the first CI token would let the first person who pushes choose who is trusted.
 """
 
 import os

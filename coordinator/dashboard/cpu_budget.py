@@ -3,6 +3,10 @@
 
 The dashboard runs in the coordinator's process, where only one thread can run Python code at a time. Counting
 requests would not protect agents, because the attacker chooses how expensive each request is.
+
+A flood can exhaust the budget and so delay a phone's veto, so the proxy should limit request rates. A
+separate process would isolate agents fully, but would need its own access to the database and to the log
+writer.
 """
 
 import time

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades an older database schema in one transaction, after locking the database and backing it up."""
+"""Upgrades an older database schema in one transaction, after locking the database and backing it up.
+
+``coordinator run`` does this when it starts, so that containers and services need no second step. An upgrade
+either completes or changes nothing. There are no downgrade migrations, because the backup and any agent's
+copy of the log already allow a rollback.
+"""
 
 import logging
 import os

@@ -2,6 +2,10 @@
 """Requests and publishes an RFC 3161 timestamp for the commit entry of each valid release.
 
 Bundles are published independently, so an unreachable timestamp authority does not block a release.
+
+A timestamp is not part of the bundle, which must be derivable from the log alone. The consumer chooses which
+authority to trust. If the policy listed the authorities, someone who wanted to backdate a release could
+choose one.
 """
 
 import secrets

@@ -3,6 +3,9 @@
 
 Every request has a time limit, and only background and transfer threads make requests. Storage that is down
 or slow therefore cannot hold up a veto or a revocation. Callers must not trust the bytes that they read.
+
+The time limit covers a whole request, so a server that sends bytes slowly cannot hold a thread. Errors never
+quote the server, whose response can contain a session token.
 """
 
 import os

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sends notifications to Slack, and to webhooks as CloudEvents 1.0 with Standard Webhooks signatures."""
+"""Sends notifications to Slack, and to webhooks as CloudEvents 1.0 with Standard Webhooks signatures.
+
+Standard signatures let receivers use a library instead of writing their own check. A webhook can be sent more
+than once, but always has the same ID.
+"""
 
 import hmac
 import json

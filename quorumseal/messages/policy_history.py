@@ -7,6 +7,9 @@ changes are still listed in full, so that an auditor can compare them with the o
 
 A marked change is routine only if this module says so. A new kind of change is therefore an exception by
 default, and cannot be used to relax a control unnoticed.
+
+If the administrators add an attacker's key, or a product with a weak rule, ``audit check`` lists the change
+as routine and can exit with 0.
 """
 
 import re

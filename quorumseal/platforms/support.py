@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Refuses the features that are available only on Unix."""
+"""Refuses the features that are available only on Unix.
+
+These features run on servers, and rely on process groups, resource limits, and shell scripts.
+"""
 
 import sys
 

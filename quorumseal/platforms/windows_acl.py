@@ -3,6 +3,9 @@
 
 The format is the self-relative ``SECURITY_DESCRIPTOR`` of [MS-DTYP], section 2.4.6. An account is identified
 by its security identifier (SID). This module only parses bytes, so it can be tested on any operating system.
+
+As in OpenSSH for Windows, a file is private if only its user, the system, and the Administrators group have
+access, and one of them owns it. Entries that deny access are ignored, so the check can only be too strict.
 """
 
 import struct

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls the Windows functions that read an object's ACL, and that create an object with a private ACL."""
+"""Calls the Windows functions that read an object's ACL, and that create an object with a private ACL.
+
+The calls use ``ctypes``, because ``pywin32`` would add a large native dependency to the process that holds
+the signing key.
+"""
 
 import ctypes
 import os

@@ -16,6 +16,10 @@ fail, but receipts and cosignatures that merely arrive before the confirmation d
 
 The coordinator cannot postpone that report. The time counts from the oldest unconfirmed event, so new events
 and new logs do not restart it, and readers refuse entries that are dated in the future (W1).
+
+Every machine signer with the role ``publishers`` must confirm, even if no target names it. Otherwise, a
+coordinator could hide the policy that removes a publisher's last target. The root hash does not cover earlier
+logs, because publishers could then never confirm again after an honest restore that lost entries.
 """
 
 from datetime import datetime, timedelta

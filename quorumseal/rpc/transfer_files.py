@@ -4,6 +4,9 @@
 Transfer files are used to exchange data with an air-gapped signer, and to export an agent's copy of the log,
 either for an auditor or for a coordinator that has lost log entries. Each line is one JSON item, so a log of
 any length can be read with little memory. This module does not import gRPC.
+
+An air-gapped agent gets the whole log, so that it runs the same checks as any other agent. Without the log,
+it would know nothing about revocations or key blocks.
 """
 
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Refuses a release early if it lacks a file that one of its product's targets needs."""
+"""Refuses a release early if it lacks a file that one of its product's targets needs.
+
+Files that were already approved for the same version are exempt. Otherwise, a break-glass release that lacks
+a file could never be ratified, and a release that predates a target could not be approved again.
+"""
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request

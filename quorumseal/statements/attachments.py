@@ -2,6 +2,9 @@
 """Attachments: free text, findings, and evidence files that a statement refers to by digest.
 
 Every agent keeps a permanent copy of the log, so attachments are stored outside it, where they can be erased.
+
+An attachment is sent in the same RPC as its statement, so one transaction stores both or neither. A separate
+upload would need an owner, a quota, and an expiry, and the statement could still arrive without it.
 """
 
 from collections.abc import Sequence

@@ -75,7 +75,10 @@ class RequestNotes(JsonObject):
     """The URL of the directory from which approvers can download the artifacts."""
     evidence: tuple[Evidence, ...] = ()
     ticket: Annotated[str, text_format(check_ticket)] | None = None
-    """The requester's reference to a change or incident ticket, which is untrusted text."""
+    """The requester's reference to a change or incident ticket, which is untrusted text.
+
+    The ticket is not an attachment, so the coordinator cannot withhold it, and nobody can erase it.
+    """
 
 
 class DecisionNotes(JsonObject):

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal verify --image``, which verifies an image with the bundle in its registry."""
+"""Implements ``quorumseal verify --image``, which verifies an image with the bundle in its registry.
+
+The kernel knows nothing about registries. It first verifies the release without files. This module then
+matches the image's digest and name, and has the kernel apply rule V6 to the image's bytes. No conformance
+case covers that matching.
+"""
 
 from collections.abc import Iterable
 from typing import Final

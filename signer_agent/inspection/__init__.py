@@ -29,7 +29,7 @@ agent's own replica of the log. The baseline's files are identified by digest, a
 computed locally. An inventory from the coordinator or from a colleague could already list the attacker's
 install script, which would then not look new. If the baseline is unavailable, the release is compared with an
 empty inventory. An attacker who removes the baseline therefore causes a warning and keeps every install
-script critical (ADR 17). ``contents.without_baseline`` reassesses the other findings (ADR 42).
+script critical. ``contents.without_baseline`` reassesses the other findings (ADR 42).
 
 Parser differentials
 --------------------
@@ -57,7 +57,7 @@ process. The inspector forks a sandboxed process for each artifact, for each com
 (see ``sandbox`` and ADR 16). A sandboxed process has limits on time and memory and, on Linux, can make almost
 no system calls. A compromised sandboxed process can return false findings, but it cannot mark anything as
 verified. On Windows, which cannot fork, each of these processes is a new interpreter. Neither there nor on
-macOS is it kept from the user's files or the network (ADR 52).
+macOS is it kept from the user's files or the network (ADR 16).
 
 The sandbox restricts how code can be written, and does not cover all of the inspection. A sandboxed process
 cannot import modules, so decoders must be loaded before the fork. The Sigstore library and the registry

@@ -8,7 +8,7 @@ and ``list_sandbox_findings`` tells the approver.
 
 On macOS and Windows, the process has limits on time and memory and cannot start others, but nothing keeps it
 from the user's files or the network. That is normal for those systems and says nothing about a release, so it
-is a line on the screen (``platforms.sandbox_notice``) instead of a signed finding (ADR 52).
+is a line on the screen (``platforms.sandbox_notice``) instead of a signed finding (ADR 16).
 """
 
 import sys

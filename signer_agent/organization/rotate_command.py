@@ -2,6 +2,9 @@
 """Implements ``quorumseal key rotate``, which enrolls a replacement or spare signing key.
 
 The current key signs the enrollment, so the administrators can verify that the new key comes from its owner.
+
+When a signer moves to hybrid keys, the agent keeps its Ed25519 key and gets a second key. The Ed25519 key
+authenticates the agent's calls and decrypts its share of a threshold key, so nothing has to be reshared.
 """
 
 from argparse import ArgumentParser

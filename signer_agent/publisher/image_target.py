@@ -8,6 +8,9 @@ CI can write to the staging repository, so an attacker controls its tags, attach
 module reads from there only by digest, starting with the approved digest, and checks each manifest and blob
 against its digest. To keep a requester from directing the publisher's credentials, both repositories come
 from the policy, the operator's command must name the same destination, and the tag comes from the version.
+
+Only the raw signatures come from the coordinator. Everything else is rebuilt from the verified request, and
+checked against the key in the newest policy. A withdrawal takes the digests from the publisher's own log.
 """
 
 import os

@@ -6,6 +6,9 @@ and the state after them are called the draft. The draft becomes the replica's s
 once a signed checkpoint covers it and it contains the pinned root of trust. A malicious coordinator that
 stops halfway therefore cannot make an agent act on a partial state, such as one that ends just before a key
 is blocked, or make it cosign entries that no checkpoint covers.
+
+A signed checkpoint for each page would not be enough, because every command would then have to check that the
+log is complete. The limits on size and disk space apply to the whole draft, however many commands built it.
 """
 
 import time

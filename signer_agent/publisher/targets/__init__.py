@@ -12,4 +12,8 @@ checked the release and its files. Every script keeps the same promises:
 
 Shell scripts start by reading ``common.sh``. The variable ``QUORUMSEAL_PYTHON`` names the Python that
 Quorumseal is installed in.
+
+The PyPI and npm scripts download what the registry serves, because some registries copy the hash that they
+list from the uploader. No script unpacks a package. The npm script calls ``libnpmpublish``, because ``npm
+publish`` follows paths in the unpacked files, and ``directories.bin`` can change the mode of a local file.
 """
