@@ -29,14 +29,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write or publish: {{ $labels.code }}."
           action: "Run `quorumseal doctor` for instructions."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealfault"
-      - alert: QuorumsealAddOnFails
+      - alert: QuorumsealServiceFails
         expr: quorumseal_fault{code="add_on.failed"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Notifications, signatures, or uploads are not being delivered. Releases can still be approved."
-          action: "Run `quorumseal doctor` to identify the add-on. Pending deliveries resume after you fix it."
-          runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealaddonfails"
+          summary: "A service, such as notifications, timestamps, or a release key, is failing. Releases can still be approved."
+          action: "Run `quorumseal doctor` to identify the service. Pending work resumes after you fix it."
+          runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealservicefails"
       - alert: QuorumsealStatusFileLarge
         expr: quorumseal_warning{code=~"status[.].*"} > 0
         labels: {severity: warning}

@@ -36,7 +36,7 @@ FAULTS = {
     "Down": {"quorumseal_serving": "0x30"},
     "StandbyMissing": {'up{job="quorumseal"}': "0x30"},
     "Fault": {'quorumseal_fault{code="log.rewound"}': "1x30"},
-    "AddOnFails": {'quorumseal_fault{code="add_on.failed"}': "1x30"},
+    "ServiceFails": {'quorumseal_fault{code="add_on.failed"}': "1x30"},
     "WritesWait": {"quorumseal_oldest_write_seconds": "6x30"},
     "Defect": {'quorumseal_call_seconds_count{outcome="failed"}': "0+1x30"},
     "LogShrank": {"quorumseal_log_entries": "100 90x29"},

@@ -197,7 +197,7 @@ def a_file_replaces_the_publish_directory(site: Site) -> Iterator[str]:
     yield ""
 
 
-@fires("AddOnFails")
+@fires("ServiceFails")
 def the_webhook_receiver_stops(site: Site) -> Iterator[str]:
     team = site.create()
     with http_server(Receiver) as url:
