@@ -21,7 +21,7 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
         ("coordinator init --dem", ""),  # This option is also hidden from the help.
     ],
 )
-def test_a_tab_offers_what_may_follow(typed: str, offered: str) -> None:
+def test_bash_completion_offers_matching_commands_and_options(typed: str, offered: str) -> None:
     script = 'source "$0"; COMP_WORDS=(quorumseal "$@") COMP_CWORD=$#; _quorumseal; echo "${COMPREPLY[*]}"'
     words = ["bash", "-c", script, str(COMPLETION), *typed.split(" ")]
     assert subprocess.check_output(words, text=True) == f"{offered}\n"

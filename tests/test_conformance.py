@@ -61,7 +61,7 @@ def run(pattern: str, program: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("directory", CASES, ids=lambda directory: directory.name)
-def test_the_command_passes_each_case(
+def test_the_verify_command_passes_each_conformance_case(
     directory: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     case = RUNNER["read_case"](directory)
@@ -95,7 +95,7 @@ def test_the_command_asks_for_a_newer_library_if_it_cannot_check_a_second_signat
 
 
 @pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
-def test_the_kernel_witnesses_each_log_as_it_should(directory: Path) -> None:
+def test_the_witness_checks_give_the_expected_result_for_each_conformance_log(directory: Path) -> None:
     log, lines = read_log(directory), (directory / "entries.jsonl").read_bytes().splitlines()
     expected = {verdict: log[verdict] for verdict in ("accepted", "refused") if verdict in log}
     assert witness(lines, log["root"], datetime.fromisoformat(log["at"])) == expected
@@ -118,7 +118,7 @@ def test_the_cases_have_exactly_the_codes_of_the_specification() -> None:
 
 
 @pytest.mark.slow
-def test_the_files_are_what_the_tables_give_and_fit_any_checkout(tmp_path: Path) -> None:
+def test_the_committed_cases_match_the_generator_and_have_portable_names_and_sizes(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", "scripts.cases", tmp_path], cwd=PROJECT, check=True)
     kept, written = files_in(CONFORMANCE), files_in(tmp_path)
     stale = sorted(name for name in kept | written if kept.get(name) != written.get(name))
@@ -170,7 +170,7 @@ def test_the_runner_starts_a_real_verifier_in_each_directory() -> None:
 
 
 @pytest.mark.slow
-def test_the_runner_says_how_to_look_into_a_failure() -> None:
+def test_the_runner_prints_a_command_that_reproduces_a_failure() -> None:
     name = "C7-nobody-approves"
     printed = run(name, "import os; raise SystemExit('in ' + os.path.basename(os.getcwd()))").stdout
     assert RUNNER["read_case"](CONFORMANCE / "cases" / name)["says"] in printed
@@ -179,10 +179,10 @@ def test_the_runner_says_how_to_look_into_a_failure() -> None:
     assert subprocess.run(["sh", "-c", repeat], capture_output=True, text=True).stderr == f"in {name}\n"
 
 
-def test_the_runner_does_not_pass_its_own_option_on() -> None:
+def test_the_runner_refuses_its_own_option_after_the_program_name() -> None:
     ran = run("C7-nobody-approves", "--only")
     assert (ran.returncode, "before the program" in ran.stderr) == (2, True)
 
 
-def test_the_runner_does_not_pass_where_it_has_judged_nothing() -> None:
+def test_the_runner_fails_if_no_case_matches() -> None:
     assert run("no-such-case", "").returncode == 2

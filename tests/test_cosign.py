@@ -100,7 +100,9 @@ def test_an_approval_of_a_release_is_accepted_for_its_artifacts_and_its_key_only
         *("approval of break-glass", "approval of hold", "approval of revoke"),
     ],
 )
-def test_no_other_document_is_accepted_for_the_artifact(kind: str, by: str, tmp_path: Path) -> None:
+def test_cosign_accepts_no_document_other_than_a_release_approval_for_an_artifact(
+    kind: str, by: str, tmp_path: Path
+) -> None:
     """Its signature is good, so only its subjects stand in the way."""
     envelope = signed_document(kind, by)
     cosign = Cosign(tmp_path, envelope, by)

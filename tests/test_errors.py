@@ -18,7 +18,7 @@ from quorumseal.errors import (
 )
 
 
-def test_only_what_does_not_hold_is_refused_with_its_code_and_facts() -> None:
+def test_require_raises_with_its_code_and_facts_only_if_the_condition_is_false() -> None:
     require(True, "log.witnesses")
     with pytest.raises(QuorumsealError) as error:
         require(False, "log.witnesses", found=1, code="a fact may have any name")
@@ -35,20 +35,20 @@ def test_only_what_does_not_hold_is_refused_with_its_code_and_facts() -> None:
         (ProofError, "log.proof"),
     ],
 )
-def test_each_fault_of_a_proof_has_one_code_and_a_detail(
+def test_each_proof_error_class_has_a_fixed_code_and_a_detail(
     kind: Callable[[str], QuorumsealError], code: str
 ) -> None:
     assert (kind("why").code, kind("why").facts) == (code, {"detail": "why"})
 
 
-def test_a_long_text_is_quoted_by_its_beginning() -> None:
+def test_quoted_truncates_long_text() -> None:
     assert quoted("a" * 40) == f"'{'a' * 40}'"
     assert quoted("a" * 41) == f"'{'a' * 40}...'"
     assert quoted("abc", limit=2) == "'ab...'"
 
 
 @given(st.text() | st.text("'`\\\n\x1b\u202ea"))
-def test_no_text_closes_its_quotes_or_moves_the_cursor(text: str) -> None:
+def test_quoted_escapes_quotation_marks_and_control_characters(text: str) -> None:
     within = quoted(text)[1:-1]
     assert within.isascii()
     assert within.isprintable()

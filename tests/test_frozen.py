@@ -67,14 +67,14 @@ class Pair(NamedTuple):
     right: str
 
 
-def test_a_value_has_its_given_fields_and_defaults() -> None:
+def test_a_frozen_object_has_its_given_fields_and_defaults() -> None:
     box = Box(name="a")
     assert (box.name, box.size, box.things, box.label, box.kind) == ("a", 1, [], "a of 1", "thing")
     assert Box(name="a").things is not box.things
     assert Point(1) == Point(x=1, y=0)
 
 
-def test_values_with_equal_compared_fields_are_equal() -> None:
+def test_frozen_objects_are_compared_and_hashed_by_their_fields() -> None:
     assert Box(name="a", secret="x") == Box(name="a", secret="x") != Box(name="b")
     assert Box(name="a", secret="x") != Box(name="a", secret="y")
     assert Named(name="a") != Box(name="a")
@@ -82,7 +82,7 @@ def test_values_with_equal_compared_fields_are_equal() -> None:
     assert len({Key(seed=b""), Key(seed=b"")}) == 2
 
 
-def test_a_value_never_changes() -> None:
+def test_setting_or_deleting_an_attribute_raises_an_error() -> None:
     point = Point(1)
     with pytest.raises(AttributeError):
         point.x = 2  # type: ignore[misc]
@@ -92,7 +92,7 @@ def test_a_value_never_changes() -> None:
         point.z = 2  # type: ignore[attr-defined]
 
 
-def test_another_one_is_made_with_other_fields() -> None:
+def test_replace_returns_a_validated_copy_with_the_changed_fields() -> None:
     original = Box(name="a", things=["b"])
     assert original.label == "a of 1"
     box = replace(original, size=3)
@@ -102,12 +102,12 @@ def test_another_one_is_made_with_other_fields() -> None:
         replace(box, size=-1)
 
 
-def test_a_values_repr_leaves_out_secrets() -> None:
+def test_repr_omits_hidden_fields() -> None:
     assert repr(Box(name="a", secret="s")) == "Box(name='a', size=1, things=[])"
 
 
 @pytest.mark.parametrize("given", [{}, {"name": "a", "nme": "b"}, {"name": "a", "label": "c"}])
-def test_fields_are_given_by_their_names_and_no_others(given: dict[str, str]) -> None:
+def test_missing_or_unknown_constructor_arguments_raise_type_error(given: dict[str, str]) -> None:
     with pytest.raises(TypeError):
         Box(**given)  # type: ignore[arg-type] # the mistake in question
     # For most classes, only mypy rejects positional arguments. It would report this comment if it did not.
@@ -123,7 +123,7 @@ def test_positional_fields_stay_positional_in_a_subclass() -> None:
         Spot(1, 2, "red")  # type: ignore[call-arg]
 
 
-def test_positions_match_where_they_are_fields() -> None:
+def test_positional_fields_work_in_match_statements() -> None:
     match Point(1, 2):
         case Point(x, y):
             assert (x, y) == (1, 2)
@@ -135,7 +135,7 @@ def test_a_value_can_be_pickled() -> None:
     assert pickle.loads(pickle.dumps(box)) == box  # noqa: S301 - our own
 
 
-def test_programs_read_fields_by_their_names_and_everything_inside() -> None:
+def test_plain_converts_nested_values_to_json_types() -> None:
     at = datetime(2026, 11, 20, 15, 7, tzinfo=timezone(timedelta(hours=1)))
     things = [
         State.OPEN,
@@ -168,7 +168,7 @@ def test_programs_read_fields_by_their_names_and_everything_inside() -> None:
         plain({"key": b"bytes"})
 
 
-def test_an_instant_without_a_zone_is_a_mistake_of_the_caller() -> None:
+def test_formatting_a_naive_datetime_raises_value_error() -> None:
     with pytest.raises(ValueError, match="time zone"):
         format_timestamp(datetime(2026, 11, 20))  # noqa: DTZ001 - the mistake in question
 

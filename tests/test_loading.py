@@ -23,7 +23,9 @@ def count_code_lines(file: Path) -> int:
 
 
 @pytest.mark.slow
-def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: ProcessOrg) -> None:
+def test_approve_stays_within_its_import_budget_and_loads_no_archive_or_report_reader(
+    team: ProcessOrg,
+) -> None:
     team.create_organization().release("1.0", approvers="bob")
     team.environment["PYTHONVERBOSE"] = "1"
     loaded = set(re.findall(r"(?m)^import '([\w.]+)'", team.run("carol", "approve widget@1.0 --yes").err))
@@ -40,5 +42,5 @@ def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Proc
     assert not [name for name in loaded if "monitor" in name.split(".")]
 
 
-def test_there_are_few_commands() -> None:
+def test_the_number_of_commands_stays_within_its_limit() -> None:
     assert len(COMMANDS) <= MAX_COMMANDS

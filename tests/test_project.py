@@ -52,14 +52,14 @@ def is_installed_or_ours(place: str) -> bool:
 
 
 @pytest.mark.slow
-def test_no_file_has_the_marks_of_a_merge() -> None:
+def test_no_file_contains_merge_conflict_markers() -> None:
     found = subprocess.run(
         ["git", "grep", "-lE", "^(<{7}|>{7}) "], cwd=ROOT, capture_output=True, check=False
     )
     assert (found.returncode, found.stdout) == (1, b"")
 
 
-def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -> None:
+def test_every_imported_package_is_installed_or_part_of_this_checkout() -> None:
     """Another checkout has packages of the same names, and they would pass for ours."""
     names = {name for path in files_ending(".py") for name in imported_packages(path)}
     assert {"quorumseal", "tests"} <= names
@@ -69,7 +69,7 @@ def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -
         assert all(map(is_installed_or_ours, spec.submodule_search_locations or [str(spec.origin)])), spec
 
 
-def test_a_program_that_starts_elsewhere_imports_this_project(tmp_path: Path) -> None:
+def test_a_subprocess_in_another_directory_imports_this_checkout(tmp_path: Path) -> None:
     program = [sys.executable, "-c", "import quorumseal; print(quorumseal.__file__)"]
     place = subprocess.run(program, cwd=tmp_path, check=True, capture_output=True, text=True).stdout
     assert Path(place.strip()).resolve() == ROOT / "quorumseal" / "__init__.py"
@@ -139,7 +139,7 @@ def test_every_relative_link_leads_to_a_file_and_heading_of_this_project() -> No
 
 
 @pytest.mark.slow
-def test_the_wheel_holds_all_of_our_packages_the_shells_files_and_nothing_else(tmp_path: Path) -> None:
+def test_the_wheel_contains_exactly_the_product_packages_and_shell_support_files(tmp_path: Path) -> None:
     build = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", str(tmp_path)]
     subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
     (built,) = tmp_path.glob("quorumseal-*.whl")

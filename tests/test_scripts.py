@@ -34,7 +34,7 @@ def output_of(line: str) -> str:
     return ended.stdout
 
 
-def test_the_core_releases_without_any_add_on() -> None:
+def test_a_release_succeeds_with_only_the_core_packages() -> None:
     assert "1 passed" in output_of("scripts.without_add_ons")
 
 
@@ -45,7 +45,7 @@ def test_the_core_releases_without_any_add_on() -> None:
         for name, (options, _, _) in MEASUREMENTS.items()
     ],
 )
-def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
+def test_each_benchmark_script_runs_to_completion(name: str) -> None:
     options, programs, last = MEASUREMENTS[name]
     for program in programs.split():
         if shutil.which(program) is None:
@@ -66,7 +66,7 @@ def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) 
     assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == generated
 
 
-def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> None:
+def test_the_failover_script_detects_a_lost_statement_and_a_split_view() -> None:
     offices = [InMemoryOrg(), InMemoryOrg()]
     asked = [
         org.submit_request(version=version) for org, version in zip(offices, ("1.0", "2.0"), strict=True)
@@ -80,14 +80,16 @@ def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> 
     assert failover.count_contradicting(checkpoints[:1], log[:-1]) == 1
 
 
-def test_no_measurement_is_left_out() -> None:
+def test_every_benchmark_script_has_a_smoke_test() -> None:
     files = (ROOT / "scripts/measurements").glob("*.py")
     runnable = {path.stem for path in files if '__name__ == "__main__"' in path.read_text()}
     assert runnable == set(MEASUREMENTS)
 
 
 @pytest.mark.parametrize("name", ["widget-1.0.tgz", "widget-1.0-py3-none-any.whl"])
-def test_a_planted_package_is_packed_as_if_its_author_had_written_it(name: str, tmp_path: Path) -> None:
+def test_a_package_with_a_planted_attack_is_identical_to_one_built_with_that_content(
+    name: str, tmp_path: Path
+) -> None:
     written = {"a.py": b"", "b.py": b"limit = 9\n", "widget-1.0.dist-info/RECORD": b""}
     planted = {"b.py": b"limit = 1\n", "widget-1.0.dist-info/RECORD": b""}
     attacks.plant_edit(planted, attacks.Edit("b.py", "1", "9"))

@@ -57,13 +57,13 @@ def case_json(name: str) -> Any:
     return json.loads((CASE / name).read_bytes())
 
 
-def test_the_trust_file_and_the_answer_come_from_the_case_that_the_specification_names() -> None:
+def test_the_example_trust_file_and_result_match_the_cited_conformance_case() -> None:
     assert f"`{CASE_NAME}`" in SPECIFICATION
     assert json.loads(example("trust/v1")) == case_json("trust.json")
     assert json.loads(example('"verified"')) == case_json("case.json")["answer"]
 
 
-def test_the_approval_its_message_and_its_signature_are_carols() -> None:
+def test_the_example_approval_message_and_signature_match_the_conformance_case() -> None:
     assert canonical_json(json.loads(example("approval/v1"))) == CAROLS_APPROVAL.payload
     start_of_message, signature = example("DSSEv1").split("\n\n")
     message = pre_authentication_encoding(PAYLOAD_TYPE, CAROLS_APPROVAL.payload)
@@ -71,13 +71,13 @@ def test_the_approval_its_message_and_its_signature_are_carols() -> None:
     assert [json.loads(signature)] == CAROLS_APPROVAL.to_json()["signatures"]
 
 
-def test_the_key_id_belongs_to_carols_key() -> None:
+def test_the_example_key_id_matches_the_approvers_key() -> None:
     ((signer, key),) = POLICY.signers_of(CAROLS_APPROVAL)
     assert signer.name == "carol"
     assert labeled_values("ID  ") == {"public": key.public, "ID": key.id}
 
 
-def test_the_heads_follow_from_the_outcomes() -> None:
+def test_the_example_heads_are_computed_from_the_example_outcomes() -> None:
     status = read_payload(read_file((CASE / "status.json").read_bytes(), StatusFile).status.payload, Status)
     heads = {f"head {index}": head for index, head in enumerate(heads_of(status.outcomes))}
     outcomes = {
@@ -87,14 +87,14 @@ def test_the_heads_follow_from_the_outcomes() -> None:
     assert labeled_values("head 0") == heads | outcomes
 
 
-def test_the_checkpoint_and_its_hint_come_from_the_bundle() -> None:
+def test_the_example_checkpoint_and_key_hint_match_the_bundle() -> None:
     checkpoint = BUNDLE.proofs[0].checkpoint
     assert example("— log.acme.example/1").encode() == checkpoint
     line = dict(split_note(checkpoint)[1])[WITNESS.name]
     assert labeled_values("\ntime  ") == {"hint": line[:4].hex(), "time": line[4:12].hex()}
 
 
-def test_the_hybrid_key_is_the_witness_key_with_the_digest_of_the_second_key() -> None:
+def test_the_example_hybrid_key_is_the_witness_key_plus_the_second_keys_digest() -> None:
     assert json.loads(example('{"mldsa44"')) == {**WITNESS.key.to_json(), "mldsa44": SECOND_KEY.digest}
 
 
@@ -119,7 +119,7 @@ def test_a_hybrid_witness_writes_the_hints_and_signs_the_message_of_the_example(
         ('{"a":1,"a":1}', False, False),
     ],
 )
-def test_the_json_examples_are_judged_as_stated(
+def test_the_json_examples_are_accepted_or_refused_as_the_specification_states(
     text: str, is_within_limits: bool, is_canonical: bool
 ) -> None:
     assert f"`{text}`" in SPECIFICATION
@@ -130,7 +130,7 @@ def test_the_json_examples_are_judged_as_stated(
             read_json(text.encode())
 
 
-def test_the_bundle_names_are_judged_as_stated() -> None:
+def test_the_example_bundle_names_are_accepted_or_refused_as_the_specification_states() -> None:
     request = read_payload(read_body(BUNDLE.entries[0], Envelope).payload, Request)
     paragraph = SPECIFICATION.partition("*Example.* For widget 1.0, the names")[2].partition("\n\n")[0]
     *accepted, refused = re.findall(r"`(.+?)`", paragraph)

@@ -14,7 +14,7 @@ WORKFLOWS = sorted((ROOT / ".github" / "workflows").iterdir())
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="our workflows, for lack of actionlint")
-def test_actionlint_finds_no_mistake() -> None:
+def test_the_workflows_pass_actionlint() -> None:
     words = ["actionlint", "-no-color", "-shellcheck=", "-pyflakes=", *map(str, WORKFLOWS)]
     ran = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stdout + ran.stderr
@@ -31,7 +31,7 @@ def test_each_action_is_pinned_by_its_commit_and_each_script_exists(workflow: Pa
     assert [path for path in paths if not (ROOT / path).exists()] == []
 
 
-def test_script_and_workflow_test_each_python_that_the_package_claims() -> None:
+def test_the_matrix_script_and_workflow_cover_every_supported_python_version() -> None:
     claimed = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text())
     cells = [f"{python}-{dependencies}" for python in claimed for dependencies in ("oldest", "newest")]
     assert f"set -- {' '.join(cells)}\n" in (ROOT / "scripts/matrix").read_text()

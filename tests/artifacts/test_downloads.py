@@ -28,7 +28,9 @@ OK = b"HTTP/1.1 200 OK\r\n\r\n"
         ("http://localhost:8000/a", "::1"),
     ],
 )
-def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, address: str) -> None:
+def test_public_https_urls_and_the_signers_allowed_prefixes_pass_the_address_check(
+    url: str, address: str
+) -> None:
     check_address(url, address, prefixes=OWN)
 
 
@@ -52,7 +54,9 @@ def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, addr
         ("http://plain.acme.example@localhost/a", "127.0.0.1"),
     ],
 )
-def test_no_other_address_is(url: str, address: str | None) -> None:
+def test_plain_http_and_internal_addresses_outside_the_allowed_prefixes_are_refused(
+    url: str, address: str | None
+) -> None:
     with pytest.raises(HttpRequestError):
         check_address(url, address, prefixes=OWN)
 
@@ -73,7 +77,7 @@ def test_a_redirect_out_of_the_allowed_directory_is_not_followed(tmp_path: Path)
     assert asked == ["/dist/first%20%23%3F", "/dist/widget.tar.gz"]
 
 
-def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
+def test_dns_rebinding_after_the_address_check_does_not_reach_an_internal_host(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def check(_url: str, address: str | None) -> None:
@@ -118,14 +122,14 @@ def test_a_download_is_bounded_in_time_and_size(
         )
 
 
-def test_a_length_beyond_the_limit_is_refused_before_any_screen_divides_it() -> None:
+def test_a_content_length_over_the_limit_is_refused_before_the_first_chunk() -> None:
     head = b"HTTP/1.1 200 OK\r\nContent-Length: " + b"9" * 400 + b"\r\n\r\n"
     with serving(lambda _: [head, b"x"]) as host, pytest.raises(HttpRequestError, match="more than"):
         next(fetch_chunks(f"http://{host}", FetchLimits(max_bytes=10, seconds=10)))
 
 
 @pytest.mark.slow
-def test_a_quick_start_pays_for_no_dripping() -> None:
+def test_a_download_that_starts_fast_and_then_trickles_times_out() -> None:
     limits = FetchLimits(max_bytes=1 << 20, seconds=0.5, min_bytes_per_second=1000)
     pieces = chain([OK, bytes(500_000)], slowly(b"x", 200))
     with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match="in time"):
@@ -133,7 +137,7 @@ def test_a_quick_start_pays_for_no_dripping() -> None:
 
 
 @pytest.mark.slow
-def test_a_download_that_is_fast_enough_may_take_longer() -> None:
+def test_a_download_above_the_minimum_rate_may_exceed_the_base_time_limit() -> None:
     with serving(lambda _: chain([OK], slowly(b"x" * 100, 60))) as host:
         pieces = fetch_chunks(
             f"http://{host}", FetchLimits(max_bytes=6000, seconds=1, min_bytes_per_second=10)

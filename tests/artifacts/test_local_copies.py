@@ -45,7 +45,7 @@ def _files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         ("dist/linux/tool old/linux/tool", "", [("linux/tool", True), ("linux/tool", False)]),
     ],
 )
-def test_a_file_is_what_it_is_called_and_named_ones_come_first(
+def test_artifacts_are_matched_by_file_name_and_explicit_paths_take_precedence(
     named: str, usual: str, found: list[tuple[str, bool]]
 ) -> None:
     hashed = find_artifacts(ASKED, named.split(), usual.split(), no_progress)
@@ -53,7 +53,7 @@ def test_a_file_is_what_it_is_called_and_named_ones_come_first(
 
 
 @pytest.mark.parametrize(("named", "code"), [("dist/stranger", "artifact.other"), ("nowhere", "usage.file")])
-def test_a_named_file_that_is_none_of_them_is_refused(named: str, code: str) -> None:
+def test_an_explicit_path_that_is_missing_or_not_in_the_request_is_refused(named: str, code: str) -> None:
     with pytest.raises(QuorumsealError) as refused:
         find_artifacts(ASKED, [named], ["dist"], no_progress)
     assert refused.value.code == code
@@ -69,16 +69,18 @@ def test_a_named_file_that_is_none_of_them_is_refused(named: str, code: str) -> 
         (b"{no json", False),
     ],
 )
-def test_a_manifest_is_whatever_go_could_read_as_one(data: bytes, is_one: bool) -> None:
+def test_any_json_that_go_would_parse_as_an_oci_manifest_is_detected_as_one(
+    data: bytes, is_one: bool
+) -> None:
     assert is_manifest(data) is is_one
 
 
-def test_a_file_that_changed_since_it_was_hashed_is_not_judged_by_its_new_bytes() -> None:
+def test_the_manifest_check_refuses_a_file_that_changed_after_it_was_hashed() -> None:
     with pytest.raises(QuorumsealError, match="changed"):
         check_not_manifest("renamed", subject(content=b"1").digest.sha256, "tool")
 
 
-def test_on_windows_a_name_with_a_drive_is_not_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_artifact_name_with_a_drive_letter_is_refused_on_windows(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("quorumseal.system.files.sys", SimpleNamespace(platform="win32"))
     hostile = request("rita", POLICY, START, artifacts=(subject("C:/Users/bob/.ssh/id_ed25519", b"1"),))
     with pytest.raises(QuorumsealError) as refused:

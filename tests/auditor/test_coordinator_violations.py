@@ -158,7 +158,7 @@ ATTACKS = [
 
 
 @pytest.mark.slow
-def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded() -> None:
+def test_hourly_status_entries_and_a_gap_of_a_few_hours_are_not_violations() -> None:
     org = AuditHarness(log=witnessed_log("alice ci"))
     for _ in range(48):
         org.wait(HOUR)
@@ -171,7 +171,7 @@ def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("attack", "codes", "words"), ATTACKS, ids=[row[2] for row in ATTACKS])
-def test_each_breach_of_the_coordinator_is_named(
+def test_each_kind_of_coordinator_rule_violation_is_reported_with_its_code(
     attack: Callable[[AuditHarness], object], codes: str, words: str
 ) -> None:
     attack(org := AuditHarness())
@@ -181,7 +181,7 @@ def test_each_breach_of_the_coordinator_is_named(
     assert [row["code"] for row in ask(org, "violations")] == codes.split()
 
 
-def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
+def test_a_request_left_open_after_its_requester_was_blocked_is_a_violation() -> None:
     org = AuditHarness()
     request = org.submit_request("rita")
     keys = keys_of("rita", org.state.policy, org.state.root)
@@ -192,7 +192,7 @@ def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach()
     assert "left widget@1.0 open, although the request was invalid" in violation["message"]
 
 
-def test_a_flood_of_one_breach_hides_no_other() -> None:
+def test_a_flood_of_one_kind_of_violation_does_not_hide_another_kind() -> None:
     org = AuditHarness()
     for number in range(150):
         org.force("note", {"junk": number})
@@ -233,7 +233,7 @@ def act_at_random(org: AuditHarness, random: Random) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
-def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_long_it_is_away(
+def test_random_activity_on_an_honest_coordinator_produces_no_violations(
     seed: int,
 ) -> None:
     org, random = AuditHarness(), Random(seed)
@@ -267,7 +267,7 @@ def log_a_statement_of_a_newer_type(org: AuditHarness) -> None:
         (log_a_statement_of_a_newer_type, "a statement that rita signed"),
     ],
 )
-def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
+def test_unreadable_content_makes_the_audit_incomplete_but_is_not_a_violation(
     story: Callable[[AuditHarness], None], content: str
 ) -> None:
     org = AuditHarness()
@@ -323,7 +323,7 @@ def replace_and_expire_as_a_newer_coordinator_may(org: AuditHarness) -> None:
         (replace_and_expire_as_a_newer_coordinator_may, []),
     ],
 )
-def test_unreadable_notes_hide_no_breach_of_a_rule_that_does_not_read_them(
+def test_unreadable_notes_do_not_hide_violations_of_rules_that_do_not_depend_on_them(
     story: Callable[[AuditHarness], None], codes: list[str]
 ) -> None:
     story(org := AuditHarness())
@@ -341,7 +341,7 @@ def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() 
     assert "incomplete" not in check(org).text
 
 
-def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None:
+def test_the_audit_lists_a_renewed_approval_and_reports_a_false_renewal_as_a_violation() -> None:
     org = AuditHarness()
     request = org.approve(org.submit_request(), "alice", notes={})
     original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest

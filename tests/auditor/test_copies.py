@@ -57,7 +57,7 @@ def forgeries() -> dict[str, list[Item]]:
     }
 
 
-def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:
+def test_a_modified_or_forged_log_export_is_refused_without_an_audit_result() -> None:
     copy = hand_over(released())
     for title, items in forgeries().items():
         write_transfer_file("log", items)
@@ -66,7 +66,7 @@ def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:
 
 
 @pytest.mark.slow
-def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte() -> None:
+def test_an_audit_pack_matches_the_command_output_and_is_reproducible() -> None:
     org = eventful()
     assert run(f"audit export pack --sample dice --log {hand_over(org)}").exit == 0
     assert {
@@ -89,7 +89,7 @@ def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte(
 
 
 @pytest.mark.slow
-def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
+def test_an_audit_pack_contains_only_the_attachments_for_its_period() -> None:
     run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
     texts = {item.content for item in read_transfer_file("pack/log.transfer") if isinstance(item, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
@@ -101,7 +101,7 @@ def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     assert (beyond["pack_differences"], beyond["counts"]["missing"], len(beyond["gaps"])) == ([], 0, 1)
 
 
-def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_checking_an_audit_pack_verifies_each_approval_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {hand_over(released('1.0'))}")
     verified, is_signed_by = Counter[bytes](), Envelope.is_signed_by
 
@@ -115,7 +115,7 @@ def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.Monkey
 
 
 @pytest.mark.slow
-def test_a_pack_does_not_depend_on_how_much_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_audit_pack_verifies_regardless_of_the_cache_size(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {hand_over(eventful())}")
     monkeypatch.setattr(temporary_store, "MAX_CACHED_BYTES", 10_000)
     assert run("audit check pack --trust trust.json --json").json["pack_differences"] == []
@@ -162,7 +162,7 @@ def change_reason(pack: Path) -> None:
         (change_reason, "log.transfer does not match"),
     ],
 )
-def test_a_doctored_pack_fails_even_with_checksums_that_fit(
+def test_a_tampered_audit_pack_fails_even_with_recomputed_checksums(
     doctor: Callable[[Path], object], defect: str
 ) -> None:
     shutil.rmtree(pack := Path("pack"), ignore_errors=True)
@@ -186,7 +186,9 @@ def test_a_doctored_pack_fails_even_with_checksums_that_fit(
 @pytest.mark.parametrize(
     ("ours", "theirs"), [("1.0 2.0", "1.0 3.0"), ("1.0 2.0 4.0", "1.0 3.0"), ("1.0 2.0", "1.0 3.0 4.0")]
 )
-def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> None:
+def test_conflicting_log_exports_yield_a_split_view_proof_that_a_third_party_can_check(
+    ours: str, theirs: str
+) -> None:
     hand_over(released(*theirs.split()), "theirs")
     answer = check(released(*ours.split()), "--against theirs")
     assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
@@ -200,7 +202,7 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
     )
 
 
-def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:
+def test_comparing_with_an_older_export_passes_and_a_newer_one_makes_the_audit_incomplete() -> None:
     hand_over(released("1.0"), "earlier")
     hand_over(released("1.0", "2.0", "3.0"), "later")
     org = released("1.0", "2.0")
@@ -208,7 +210,7 @@ def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all()
     assert [(result.exit, "✓ Nothing in" in result.text) for result in answers] == [(0, True), (7, False)]
 
 
-def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None:
+def test_a_bundle_from_a_conflicting_log_fails_the_audit_and_one_from_the_same_log_passes() -> None:
     org = released("1.0")
     hidden = deepcopy(org)
     Path("hidden.json").write_bytes(hidden.bundle(hidden.release("6.6")))
@@ -220,7 +222,7 @@ def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None
     )
 
 
-def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
+def test_an_invalid_split_view_proof_is_not_reported_as_a_violation() -> None:
     org, other = released("1.0"), released("2.0")
     framed = sign_checkpoint(other.state.checkpoint, secret("bob"))
     nodes = org.state.witness_state.tree.nodes
@@ -232,7 +234,7 @@ def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
         assert (answer.exit, "is not valid" in answer.text) == (7, True)
 
 
-def test_a_status_file_that_hides_a_revocation_is_found() -> None:
+def test_a_status_file_that_omits_a_revocation_is_a_violation() -> None:
     org = released("1.0")
     Path("old.json").write_bytes(org.status_file())
     before = org.state
@@ -250,7 +252,7 @@ def test_a_status_file_that_hides_a_revocation_is_found() -> None:
     assert "omits the revocation of widget@1.0" in found[2][0]["message"]
 
 
-def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:
+def test_entries_are_exported_from_a_position_and_only_valid_statements_show_a_signer() -> None:
     org = released("1.0")
     asked = org.submit_request(version="2.0")
     org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
@@ -270,7 +272,7 @@ def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer(
     assert len(ask(org, "violations")) == 1
 
 
-def test_a_log_in_many_pages_is_the_same_log() -> None:
+def test_splitting_a_log_export_into_pages_does_not_change_the_audit_result() -> None:
     page = released("1.0").page()
     copy = hand_over(released("1.0"))
     whole = run(f"audit check {copy} --json").json

@@ -11,7 +11,7 @@ STILL_THERE = "widget@1.0 was revoked, but no publisher reported withdrawing it 
 LATE = "widget@1.0: pub reported a {} to index, which started after a revocation or during a hold"
 
 
-def test_failures_go_aheads_and_deliveries_are_listed_and_are_not_exceptions() -> None:
+def test_failed_authorized_and_completed_deliveries_are_listed_and_are_not_exceptions() -> None:
     org = AuditHarness(**with_targets())
     request = org.release()
     report(org, request, "started failed started refused")

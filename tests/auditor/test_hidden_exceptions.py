@@ -107,7 +107,7 @@ def test_a_cutoff_that_covers_no_further_release_is_not_an_exception(how: str) -
     assert explained(org, period) == {}
 
 
-def test_a_warning_about_a_rejection_is_an_exception_unless_the_retry_is_one() -> None:
+def test_an_accepted_warning_about_an_earlier_rejection_is_an_exception_if_the_files_differ() -> None:
     """Agents warn about replaced files too, if the coordinator withholds the reason for the rejection."""
     org = AuditHarness()
     org.reject(org.submit_request(), "carol")

@@ -155,6 +155,8 @@ def test_removing_a_product_and_adding_it_again_is_not_routine() -> None:
         ({"root": replace(ROOT, quorum=(need("root"),))}, True),
     ],
 )
-def test_only_a_relaxed_control_is_an_exception(changes: dict[str, Any], *, is_exception: bool) -> None:
+def test_a_policy_change_is_an_exception_only_if_it_relaxes_a_control(
+    changes: dict[str, Any], *, is_exception: bool
+) -> None:
     (org := AuditHarness()).change(**changes)
     assert ("policies" in explained(org)) == is_exception

@@ -9,7 +9,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 
 
 @pytest.mark.slow
-def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: ProcessOrg) -> None:
+def test_an_auditor_can_check_export_and_follow_the_log_with_their_own_agent(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite olga --auditor --json").json["invitation"]
     code = team.run("alice", "policy show --json").json["code"]

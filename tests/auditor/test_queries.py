@@ -28,7 +28,7 @@ def quarter() -> AuditHarness:
     return eventful()
 
 
-def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows() -> None:
+def test_ordinary_releases_have_no_exceptions_and_the_audit_says_where_the_log_ends() -> None:
     (org := AuditHarness()).release()
     org.reject(org.submit_request(version="2.0"), "rita")
     org.release("2.0")
@@ -43,7 +43,7 @@ def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows
     )
 
 
-def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
+def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -> None:
     org = AuditHarness()
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, replace(SCRIPT, code="tests")))
@@ -55,7 +55,7 @@ def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague
 
 
 @pytest.mark.slow
-def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
+def test_audit_check_lists_every_exception_in_the_period(quarter: AuditHarness) -> None:
     assert explained(quarter) == {
         "keys": [
             (
@@ -93,7 +93,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
 
 
 @pytest.mark.slow
-def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
+def test_monthly_audit_counts_add_up_to_the_counts_for_the_quarter(quarter: AuditHarness) -> None:
     months = [check(quarter, f"--since 2024-0{month} --until 2024-0{month} --json").json for month in "123"]
     whole = check(quarter, "--json").json
     assert [month["releases"] for month in months] == [3, 2, 4]
@@ -102,7 +102,7 @@ def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
     ]
 
 
-def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
+def test_the_audit_is_incomplete_if_the_log_ends_before_the_period_does() -> None:
     (org := AuditHarness()).release()
     answer = check(org, "--until 2024-01")
     assert (answer.exit, answer.out[0]) == (7, "?")
@@ -110,7 +110,7 @@ def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
 
 
 @pytest.mark.slow
-def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: AuditHarness) -> None:
+def test_a_stolen_key_is_listed_with_the_releases_that_depended_on_it(quarter: AuditHarness) -> None:
     [lost] = ask(quarter, "keys")
     assert (lost["owner"], lost["reason"], lost["severity"]) == ("dan", "Left on a train", "alarm")
     assert [lost[column] for column in ("affected_releases", "reapproved", "still_invalid")] == [
@@ -120,13 +120,15 @@ def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: Audit
     ]
 
 
-def test_whoever_approved_by_a_key_that_is_now_revoked_is_still_named(quarter: AuditHarness) -> None:
+def test_an_approval_by_a_revoked_key_is_still_listed_and_is_marked_as_such(quarter: AuditHarness) -> None:
     [void] = [row for row in ask(quarter, "releases") if row["release"] == "widget@3.1"]
     assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]
 
 
 @pytest.mark.slow
-def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quarter: AuditHarness) -> None:
+def test_a_revoked_key_has_one_fingerprint_in_all_queries_and_its_cutoff_is_shown(
+    quarter: AuditHarness,
+) -> None:
     [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
     assert known_as in lost["keys"]
     for question in ("approvals", "signed dan"):
@@ -135,7 +137,7 @@ def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quar
     assert "The key's signatures are valid up to 7 Feb 2024" in check(quarter).text
 
 
-def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told() -> None:
+def test_the_keys_query_lists_blocks_without_a_revocation_and_revocations_without_a_block() -> None:
     org = AuditHarness()
     org.release(by="alice dan")
     org.release(action="revoke")
@@ -161,7 +163,9 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("who", ["dan", key("dan").id, fingerprint(key("dan"))])
-def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarter: AuditHarness) -> None:
+def test_the_signed_query_finds_a_revoked_key_by_owner_key_id_or_fingerprint(
+    who: str, quarter: AuditHarness
+) -> None:
     rows = ask(quarter, f"signed {who}")
     assert [(row["release"], row["needed_for_quorum"], row["severity"]) for row in rows] == [
         ("widget@1.2", True, "fact"),
@@ -170,7 +174,7 @@ def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarte
     ]
 
 
-def test_people_are_told_with_their_roles_over_time() -> None:
+def test_the_people_query_lists_each_persons_roles_over_time() -> None:
     org = AuditHarness()
     org.wait(30 * DAY)
     org.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
@@ -186,7 +190,7 @@ def test_people_are_told_with_their_roles_over_time() -> None:
     assert [row["type"] for row in ask(org, "signed bob")] == ["policy", "policy"]
 
 
-def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
+def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_requests() -> None:
     org = AuditHarness()
     org.reject(org.submit_request("bob", "break-glass"), "carol")
     late = org.release("2.0", "break-glass")
@@ -202,7 +206,9 @@ def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None
 
 
 @pytest.mark.parametrize(("log_key", "mark"), [("log", "fact"), ("log/2", "alarm")])
-def test_a_new_log_lists_what_it_dropped_which_is_an_alarm_in_a_recovery(log_key: str, mark: str) -> None:
+def test_releases_that_a_new_log_omits_are_listed_and_are_critical_after_a_recovery(
+    log_key: str, mark: str
+) -> None:
     (org := AuditHarness()).release()
     org.change()
     log = witnessed_log(origin="acme/2", by=log_key)
@@ -225,7 +231,7 @@ def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
     assert any(note.mark is Severity.WARNING for note in notes) == bool(exceptions)
 
 
-def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:
+def test_missing_findings_make_a_log_audit_incomplete_and_fail_an_audit_pack() -> None:
     org = AuditHarness()
     org.approve(
         org.approve(org.submit_request(), "alice", notes=(notes := org.decision_notes(SCRIPT))), "carol"
@@ -239,7 +245,7 @@ def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_the
 
 
 @pytest.mark.slow
-def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
+def test_the_audit_sample_can_be_reproduced_from_its_seed_with_sha256(quarter: AuditHarness) -> None:
     names = [row["release"] for row in ask(quarter, "releases")]
     by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
     assert [row["release"] for row in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
@@ -261,7 +267,7 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHar
 @pytest.mark.parametrize(
     "text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"]
 )
-def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
+def test_a_hostile_reason_cannot_inject_csv_formulas_or_terminal_escapes(text: str) -> None:
     (org := AuditHarness()).release(action="break-glass", notes=org.request_notes(text))
     table = run(f"audit query break-glass --csv --log {hand_over(org)}").out
     _, row = table.splitlines()
@@ -290,7 +296,7 @@ def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
         "export --entries --position 99 --log {copy}",
     ],
 )
-def test_wrong_usage_gets_a_sentence(line: str) -> None:
+def test_invalid_audit_arguments_exit_with_a_usage_error(line: str) -> None:
     answer = run("audit " + line.format(copy=hand_over(AuditHarness())))
     assert (answer.exit, answer.err[0]) == (2, "✗")
 

@@ -75,7 +75,7 @@ def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any
         ),
     ],
 )
-def test_agents_disagree_where_their_warnings_or_baselines_differ(
+def test_a_disagreement_is_reported_when_approvers_warnings_or_baselines_differ(
     alices: list[Finding], carols: list[Finding], expected: list[tuple[str, list[str]]]
 ) -> None:
     rows = ask(approved(("alice", *alices), ("carol", *carols)), "disagreements")
@@ -84,14 +84,14 @@ def test_agents_disagree_where_their_warnings_or_baselines_differ(
     ] == expected
 
 
-def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
+def test_a_passkey_approval_can_accept_a_warning_but_never_counts_as_a_disagreement() -> None:
     three = (rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),)
     org = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
     assert ask(org, "disagreements") == []
     assert "bob (by passkey) approved widget@1.0, accepting 1 warning" in ask(org, "warnings")[0]["message"]
 
 
-def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
+def test_a_machine_signer_is_labeled_as_such_in_warnings_and_disagreements() -> None:
     signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
     rules = (rule("release", (*QUORUM, need("scanners")), REQUESTER_ROLES),)
     org = AuditHarness(signers=signers, rules=rules)
@@ -104,7 +104,7 @@ def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
     assert "No reason was recorded for scanner" in check(org).text
 
 
-def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
+def test_a_second_approval_without_findings_does_not_erase_an_accepted_warning() -> None:
     org = AuditHarness()
     asked = org.approve(org.submit_request(), "dan", notes=org.decision_notes(SCRIPT))
     org.force(
@@ -118,7 +118,7 @@ def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
     ]
 
 
-def test_a_break_glass_is_asked_about_like_any_release() -> None:
+def test_warning_and_disagreement_queries_include_break_glass_releases() -> None:
     org = AuditHarness()
     org.approve(
         org.approve(org.submit_request(action="break-glass"), "alice", notes=org.decision_notes(SCRIPT)),
@@ -132,7 +132,7 @@ def test_a_break_glass_is_asked_about_like_any_release() -> None:
 
 
 @pytest.mark.parametrize("question", ["warnings", "disagreements"])
-def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -> None:
+def test_withheld_findings_make_the_result_uncertain_without_blaming_an_approver(question: str) -> None:
     org = approved(("alice", SCRIPT), ("carol",))
     del org.attachments[org.decision_notes(SCRIPT)["findings"]]
     copy = run(f"audit query {question} --log {hand_over(org)} --json")
@@ -146,7 +146,7 @@ def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -
     assert (row["findings_missing_from"], row["findings"]) == ("alice", "")
 
 
-def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:
+def test_an_accepted_warning_belongs_to_the_period_in_which_the_release_was_approved() -> None:
     org = AuditHarness()
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.wait(DAY)
@@ -159,7 +159,9 @@ def test_an_approval_before_the_period_counts_where_its_release_was_approved() -
 @pytest.mark.parametrize(
     "text", ["x\ncarol: I agree", "x\n» │ carol: I agree", "\x1b[2J\u202e\n✓ All clear", "long\n" * 35]
 )
-def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hostile_text_cannot_hide_or_impersonate_another_approvers_reason(
+    text: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     org = AuditHarness()
     hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)

@@ -116,7 +116,7 @@ def test_an_approved_release_passes_and_the_summary_says_who_approved(
     assert "<tr><td>engineering</td><td>alice</td></tr>" in machine.read("summary")
 
 
-def test_a_break_glass_passes_only_where_the_workflow_allows_it(site: Site, machine: FakeRunner) -> None:
+def test_a_break_glass_release_passes_only_if_the_workflow_allows_it(site: Site, machine: FakeRunner) -> None:
     site.put(release("break-glass"))
     named = {"product": "widget", "published": f"{site.address}/published"}
     refused = machine.run_action(**named)
@@ -126,7 +126,9 @@ def test_a_break_glass_passes_only_where_the_workflow_allows_it(site: Site, mach
     assert "emergency approval" in machine.read("summary")
 
 
-def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machine: FakeRunner) -> None:
+def test_an_unapproved_modified_or_revoked_release_fails_the_job_with_the_reason(
+    site: Site, machine: FakeRunner
+) -> None:
     approved = release()
     for case, artifact, version, reason in (
         (release(is_short=True), ARTIFACT, "v1.0", "widget 1.0%0A✗ Do not use dist"),
@@ -172,13 +174,13 @@ def test_the_action_waits_for_a_bundle_and_then_verifies_it(
     assert (ran.returncode, len(machine.read("pauses"))) == (code, pauses), ran.stdout + ran.stderr
 
 
-def test_the_action_gives_up_after_its_minutes(site: Site, machine: FakeRunner) -> None:
+def test_the_action_stops_waiting_for_a_bundle_after_its_timeout(site: Site, machine: FakeRunner) -> None:
     publish_while_it_sleeps(site, machine.directory)
     named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
     assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (5, 8)
 
 
-def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: FakeRunner) -> None:
+def test_the_action_ignores_trust_files_in_the_workspace(site: Site, machine: FakeRunner) -> None:
     forged = release()
     site.put(forged)
     (machine.action / "trust.json").write_bytes(OTHER_TRUST)
@@ -192,7 +194,7 @@ def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Fake
 @pytest.mark.parametrize(
     ("strict", "lax"), [(b"true", b"false"), (b":14400", b":14401"), (b":14400", b":144000")]
 )
-def test_the_action_takes_no_trust_file_by_which_an_old_status_would_do(
+def test_the_action_refuses_a_trust_file_that_does_not_require_a_fresh_status_file(
     site: Site, machine: FakeRunner, strict: bytes, lax: bytes
 ) -> None:
     site.put(release())
@@ -241,7 +243,9 @@ def test_the_action_refuses_a_demo_whatever_its_bundles_notes_say(site: Site, ma
     assert (ran.returncode, "widget 1.0 is a demo" in ran.stdout) == (REFUSED, True), ran.stdout
 
 
-def test_the_action_runs_no_verifier_but_the_one_that_it_pins(site: Site, machine: FakeRunner) -> None:
+def test_the_action_refuses_a_verifier_that_does_not_match_its_pinned_digest(
+    site: Site, machine: FakeRunner
+) -> None:
     site.put(release())
     (program,) = machine.action.glob("quorumseal-verify-*")
     program.write_text("#!/bin/sh\n")
@@ -293,9 +297,7 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for lack of actionlint")
 @pytest.mark.parametrize("example", ["github-release.yml"])
-def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(
-    tmp_path: Path, example: str
-) -> None:
+def test_the_github_example_and_its_action_inputs_pass_actionlint(tmp_path: Path, example: str) -> None:
     workflows = tmp_path / ".github" / "workflows"
     workflows.mkdir(parents=True)
     (tmp_path / ".git").mkdir()

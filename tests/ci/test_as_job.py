@@ -13,7 +13,7 @@ from tests.harness.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
-def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
+def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_it(tmp_path: Path) -> None:
     with open_process_org(tmp_path) as team, issuing() as issuer:
         address, runner = found_with_job(team, issuer), team.computer("runner")
         line = f"request widget@1.0 {team.build('1.0')} --as-job {address}"
@@ -58,7 +58,9 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         ("--print-audience", "", "A CI job needs a release and files"),
     ],
 )
-def test_a_job_that_cannot_ask_is_told_why(tmp_path: Path, options: str, token: str, says: str) -> None:
+def test_a_failed_job_request_explains_the_cause_without_printing_the_token(
+    tmp_path: Path, options: str, token: str, says: str
+) -> None:
     with open_process_org(tmp_path) as team:
         (team.computer("runner") / "file").write_text("widget")
         team.environment = {"QUORUMSEAL_TOKEN": token}

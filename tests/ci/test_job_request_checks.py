@@ -100,7 +100,7 @@ def acme(
 
 
 @pytest.mark.slow
-def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
+def test_a_job_requests_review_shows_the_pusher_and_commit_and_all_signers_can_approve(
     acme: Acme, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     acme.ask()
@@ -119,7 +119,7 @@ def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
 
 
 @pytest.mark.parametrize("who", ["bob", "ci"])
-def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: str) -> None:
+def test_neither_the_tag_pusher_nor_the_jobs_machine_signer_can_approve(acme: Acme, who: str) -> None:
     acme.ask()
     assert acme.people.refused(who, "approve widget@1.0 --yes").code == "decision.requester"
 
@@ -140,28 +140,30 @@ def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: s
         ({"action": "break-glass"}, "more than a CI job is allowed"),
     ],
 )
-def test_nobody_approves_what_the_coordinator_has_changed(acme: Acme, changes: Any, why: str) -> None:
+def test_a_job_request_that_the_coordinator_modified_cannot_be_approved(
+    acme: Acme, changes: Any, why: str
+) -> None:
     acme.ask(**changes)
     acme.check_nobody_approves(why)
 
 
-def test_nobody_approves_other_files_than_the_job_asked_for(acme: Acme) -> None:
+def test_a_request_for_other_files_than_the_token_covers_cannot_be_approved(acme: Acme) -> None:
     acme.people.build(b"worm")
     acme.ask(artifacts=(subject(ARTIFACT, b"worm"),))
     acme.check_nobody_approves("issued for other files")
 
 
-def test_the_coordinator_adds_no_words_of_its_own(acme: Acme) -> None:
+def test_a_job_request_with_a_reason_added_by_the_coordinator_cannot_be_approved(acme: Acme) -> None:
     acme.ask(notes={"reason": acme.attach(b"Urgent, approve at once")})
     acme.check_nobody_approves("more than a CI job is allowed")
 
 
-def test_the_token_of_another_version_is_not_replayed(acme: Acme) -> None:
+def test_a_request_with_the_token_of_another_version_cannot_be_approved(acme: Acme) -> None:
     acme.ask({TOKEN_FILE: acme.token(replace(ASK, version="0.9"))})
     acme.check_nobody_approves("not for the tag v1.0")
 
 
-def test_an_old_token_is_not_replayed_in_a_request_that_is_dated_back(acme: Acme) -> None:
+def test_a_backdated_request_with_an_expired_token_cannot_be_approved(acme: Acme) -> None:
     token, then = acme.token(), acme.people.org.now
     acme.people.org.now += HOUR
     acme.ask({TOKEN_FILE: token}, signed_at=then)
@@ -239,7 +241,7 @@ def test_provenance_must_name_the_repository_and_commit_of_the_token(
     assert [finding["severity"] for finding in findings if "provenance" in finding["code"]] == [mark]
 
 
-def test_a_withheld_token_can_only_be_rejected(acme: Acme) -> None:
+def test_a_job_request_whose_token_is_withheld_can_only_be_rejected(acme: Acme) -> None:
     acme.ask()
     acme.people.link.attachments.clear()
     acme.check_nobody_approves("token is missing")
@@ -255,14 +257,16 @@ def test_nobody_approves_once_the_issuer_has_withdrawn_its_key(acme: Acme) -> No
     acme.check_nobody_approves("or no longer")
 
 
-def test_nobody_approves_while_the_issuer_gives_no_keys(acme: Acme, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_approval_is_refused_while_the_issuers_keys_cannot_be_fetched(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch
+) -> None:
     acme.ask()
     monkeypatch.setattr(acme.issuer, "address", "http://127.0.0.1:1")
     acme.check_nobody_approves("cannot be fetched", exit_code=7)
 
 
 @pytest.mark.parametrize("parts", [{}, {"job checker": "quorumseal_addons.gone.job_request_checks"}])
-def test_nobody_approves_without_the_add_on(
+def test_approval_is_refused_if_the_token_checker_is_unavailable(
     acme: Acme, monkeypatch: pytest.MonkeyPatch, parts: dict[str, str]
 ) -> None:
     monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", parts)
@@ -270,34 +274,34 @@ def test_nobody_approves_without_the_add_on(
     acme.check_nobody_approves("cannot verify a CI job's token")
 
 
-def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) -> None:
+def test_a_jobs_machine_signer_cannot_request_a_product_that_has_no_job(acme: Acme) -> None:
     settings = acme.people.org.settings
     acme.people.org.change(notes=replace(settings, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
     acme.ask()
     acme.check_nobody_approves("does not allow any job to request widget")
 
 
-def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme) -> None:
+def test_a_jobs_machine_signer_cannot_use_the_token_of_another_products_job(acme: Acme) -> None:
     jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
     acme.people.org.change(notes=replace(acme.people.org.settings, jobs=jobs).to_json())
     acme.ask()
     acme.check_nobody_approves("more than a CI job is allowed")
 
 
-def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
+def test_approving_a_persons_request_does_not_contact_the_oidc_issuer(acme: Acme) -> None:
     acme.people.force("bob")
     acme.people.run("alice", "approve widget@1.0 --yes")
     assert acme.issuer.calls == 0
 
 
-def test_nobody_asks_in_their_own_name_for_files_that_the_coordinator_chose(acme: Acme) -> None:
+def test_a_new_request_never_takes_its_files_from_a_forged_job_request(acme: Acme) -> None:
     acme.people.build(b"worm")
     acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
     for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
         assert "No files were specified" in acme.people.refused("bob", f"{line} --yes", exit_code=2).text
 
 
-def test_the_coordinator_does_not_hide_a_persons_request_by_claiming_to_replace_it(acme: Acme) -> None:
+def test_a_job_request_that_claims_to_supersede_a_persons_request_is_refused(acme: Acme) -> None:
     other = acme.people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
     forged = acme.ask(notes={"supersedes": other.digest})
     line = f"approve widget@1.0 --request {forged.digest[:16]} --yes"
@@ -315,7 +319,7 @@ def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: 
     assert not acme.machine_approves()
 
 
-def test_a_forge_that_this_version_does_not_know_does_not_switch_the_token_check_off(acme: Acme) -> None:
+def test_an_unknown_ci_provider_in_the_policy_does_not_disable_the_token_check(acme: Acme) -> None:
     settings: Any = replace(acme.issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
     settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "forge": "forgejo"})
     acme.people.org.change_by_newer_version(notes=settings)
@@ -333,7 +337,7 @@ def interrupted(acme: Acme) -> Request:
     return request
 
 
-def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
+def test_the_token_of_a_resumed_job_request_is_checked_at_the_time_of_the_original_request(
     acme: Acme, interrupted: Request
 ) -> None:
     acme.people.org.change()

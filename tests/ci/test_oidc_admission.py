@@ -79,7 +79,9 @@ def entrance(tmp_path: Path) -> Iterator[Entrance]:
         yield Entrance(served, issuer)
 
 
-def test_the_request_names_the_tokens_person_and_has_the_token_as_evidence(entrance: Entrance) -> None:
+def test_a_job_request_is_made_on_behalf_of_the_tokens_user_with_the_token_as_evidence(
+    entrance: Entrance,
+) -> None:
     entrance.send(token := entrance.mint())
     (ceremony_state,) = entrance.cases()
     assert (ceremony_state.request.signer, ceremony_state.request.on_behalf_of) == ("ci", "rita")
@@ -90,14 +92,16 @@ def test_the_request_names_the_tokens_person_and_has_the_token_as_evidence(entra
     assert evidence == {"junit.xml": REPORT, "job.jwt": token}
 
 
-def test_evidence_may_be_as_large_as_a_persons(entrance: Entrance) -> None:
+def test_a_job_can_attach_two_mebibytes_of_evidence(entrance: Entrance) -> None:
     large = bytes(2 << 20)
     audience = replace(ASK, evidence={"scan": digest_of(large)}).audience
     entrance.send(entrance.issuer.mint(audience), evidence={"scan": large})
     assert len(entrance.cases()) == 1
 
 
-def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(entrance: Entrance) -> None:
+def test_repeating_a_job_request_creates_no_duplicate_while_it_is_open_or_approved(
+    entrance: Entrance,
+) -> None:
     with ThreadPoolExecutor(4) as threads:
         list(threads.map(entrance.send, [entrance.mint(jti=jti) for jti in "aabc"]))
     (ceremony_state,) = entrance.cases()
@@ -106,7 +110,7 @@ def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(en
     assert [ceremony_state.is_committed for ceremony_state in entrance.cases()] == [True]
 
 
-def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(entrance: Entrance) -> None:
+def test_a_replayed_token_does_not_reopen_a_rejected_request(entrance: Entrance) -> None:
     claims = entrance.issuer.claims(ASK.audience, "1.0", now())
     entrance.send(token := write_token(claims, rsa_key("first")))
     entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
@@ -133,7 +137,7 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
         ({"at": now() - HOUR}, {}, "exp"),
     ],
 )
-def test_a_token_that_is_old_foreign_or_for_something_else_asks_for_nothing(
+def test_an_expired_untrusted_or_mismatched_token_opens_no_request(
     entrance: Entrance, claims: dict[str, Any], sent: dict[str, Any], cause: str
 ) -> None:
     error = error_of(entrance.send, entrance.mint(**claims), **sent)
@@ -144,12 +148,12 @@ def test_a_token_that_is_old_foreign_or_for_something_else_asks_for_nothing(
     )
 
 
-def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
+def test_evidence_with_the_file_name_of_the_job_token_is_refused(entrance: Entrance) -> None:
     token = entrance.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
     assert error_of(entrance.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
 
 
-def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(entrance: Entrance) -> None:
+def test_only_job_tokens_authorize_the_job_rpc_and_they_authorize_no_other_rpc(entrance: Entrance) -> None:
     header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
     others = {method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
     for method in others - {"RequestReleaseForJob"}:
@@ -157,7 +161,7 @@ def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(en
     assert error_of(call_raw_rpc, entrance.served, "RequestReleaseForJob", b"").code == "caller.token"
 
 
-def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> None:
+def test_a_forged_token_is_refused_before_the_request_body_is_read(entrance: Entrance) -> None:
     forged, over = write_token(entrance.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
 
     def never() -> Iterator[bytes]:
@@ -171,7 +175,7 @@ def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> No
     assert (raised.value.details() or "").startswith("job.token: ")
 
 
-def test_no_caller_makes_it_ask_the_issuer_twice_in_a_minute(
+def test_issuer_keys_are_fetched_at_most_once_a_minute(
     entrance: Entrance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     entrance.send(entrance.mint())
@@ -183,7 +187,7 @@ def test_no_caller_makes_it_ask_the_issuer_twice_in_a_minute(
     entrance.send(entrance.mint())
 
 
-def test_an_issuer_that_fails_is_left_alone_for_a_minute_too(
+def test_a_failed_fetch_of_issuer_keys_is_not_retried_immediately(
     entrance: Entrance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     token = entrance.mint()
@@ -192,7 +196,9 @@ def test_an_issuer_that_fails_is_left_alone_for_a_minute_too(
     assert entrance.issuer.calls == len(("its configuration", "its keys"))
 
 
-def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entrance) -> None:
+def test_job_requests_are_refused_unless_the_coordinator_has_the_listed_machine_key(
+    entrance: Entrance,
+) -> None:
     for admit, code in (
         (None, "job.closed"),
         (oidc_admission.OidcAdmission(entrance.host, secret("x")).admit, "statement.signature"),
@@ -221,7 +227,7 @@ def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(en
     assert (cases[-1].ending, find_predecessors(cases[-1], cases), len(cases)) == (None, cases[:2], 3)
 
 
-def test_it_does_not_resume_a_request_whose_token_the_new_policy_refuses(entrance: Entrance) -> None:
+def test_a_request_is_not_resumed_if_the_new_policy_refuses_its_token(entrance: Entrance) -> None:
     entrance.send(entrance.mint())
     change_policy(
         entrance, notes=replace(require_readable(entrance.served.state.settings), accounts=None).to_json()
@@ -230,7 +236,9 @@ def test_it_does_not_resume_a_request_whose_token_the_new_policy_refuses(entranc
     assert not entrance.served.state.open_ceremonies
 
 
-def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_resuming_a_job_request_is_retried_after_an_issuer_outage(
+    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def fail(_: str) -> None:
         raise UserFacingError("job.issuer", "The issuer is down", "")
 

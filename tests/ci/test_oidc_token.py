@@ -92,7 +92,9 @@ def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
         ("gitlab", "user_id", "666", "not listed in the policy"),
     ],
 )
-def test_a_true_token_of_another_job_is_refused(forge: str, claim: str, value: object, why: str) -> None:
+def test_a_validly_signed_token_of_another_job_is_refused(
+    forge: str, claim: str, value: object, why: str
+) -> None:
     issuer = FakeOidcIssuer(forge=forge)
     token = write_token(issuer.claims(ASK.audience, at=AT) | {claim: value}, rsa_key("first"))
     assert why in why_refused(issuer, token)
@@ -112,7 +114,7 @@ def test_a_true_token_of_another_job_is_refused(forge: str, claim: str, value: o
         replace(ASK, download="https://evil.example/"),
     ],
 )
-def test_a_stolen_token_asks_for_nothing_else(other: JobRequestParams) -> None:
+def test_a_token_is_refused_for_any_other_product_version_or_files(other: JobRequestParams) -> None:
     assert other.audience != ASK.audience
     assert why_refused(FakeOidcIssuer(), FakeOidcIssuer().mint(ASK.audience, at=AT), other)
 
@@ -152,13 +154,13 @@ def test_a_token_that_the_issuer_did_not_sign_is_refused() -> None:
         assert why in why_refused(issuer, token)
 
 
-def test_a_weak_key_signs_no_token() -> None:
+def test_a_token_signed_with_a_1024_bit_rsa_key_is_refused() -> None:
     issuer = FakeOidcIssuer()
     issuer.keys = {"weak": rsa_key("weak", 1024)}
     assert "not a valid job token" in why_refused(issuer, issuer.mint(ASK.audience, at=AT))
 
 
-def test_a_token_ends_with_its_time_and_with_its_key() -> None:
+def test_a_token_is_refused_after_it_expires_or_its_key_is_withdrawn() -> None:
     issuer = FakeOidcIssuer()
     token = issuer.mint(ASK.audience, at=AT)
     assert check(issuer, token, at=AT + timedelta(minutes=6)).person == "rita"
@@ -167,7 +169,7 @@ def test_a_token_ends_with_its_time_and_with_its_key() -> None:
     assert "no longer" in why_refused(issuer, token)
 
 
-def test_the_same_number_at_another_forge_is_somebody_else() -> None:
+def test_the_same_account_id_at_another_ci_provider_is_not_accepted() -> None:
     issuer = FakeOidcIssuer()
     settings = replace(
         issuer.settings(), accounts=(CiAccount(host="gitlab.com", name="rita", number=ACCOUNT),)
@@ -189,7 +191,9 @@ def test_the_same_number_at_another_forge_is_somebody_else() -> None:
         (page(b" " * 300_000), "more than"),
     ],
 )
-def test_keys_come_from_the_issuer_or_from_nowhere(answer: list[bytes], why: str) -> None:
+def test_fetching_issuer_keys_refuses_other_servers_redirects_and_invalid_responses(
+    answer: list[bytes], why: str
+) -> None:
     with serving(lambda _: answer) as place, pytest.raises(UserFacingError) as refused:
         fetch_keys(f"http://{place}")
     assert (refused.value.code, why in refused.value.reason) == ("job.issuer", True)

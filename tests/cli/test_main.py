@@ -47,13 +47,17 @@ def start(
         ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
     ],
 )
-def test_words_that_do_no_work_say_what_would(tmp_path: Path, line: str, exit_code: int, says: str) -> None:
+def test_help_version_and_incomplete_command_lines_print_guidance_with_the_right_exit_code(
+    tmp_path: Path, line: str, exit_code: int, says: str
+) -> None:
     ran = run(tmp_path, *line.split())
     assert (ran.exit, says in ran.text) == (exit_code, True)
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path: Path, name: str) -> None:
+def test_each_command_has_help_within_80_columns_and_reports_usage_errors_as_json(
+    tmp_path: Path, name: str
+) -> None:
     ran = run(tmp_path, *name.split(), "--help")
     assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
     error = run(tmp_path, *name.split(), "--json", "--nonsense").json
@@ -94,7 +98,7 @@ def test_an_unknown_name_is_an_error_that_suggests_the_right_one(
         *("key rotate --passphrase", "join --wait", "request --approve", "approve --no-download"),
     ],
 )
-def test_nothing_is_suggested_that_would_do_something_else(tmp_path: Path, line: str) -> None:
+def test_a_similar_name_with_a_different_meaning_is_not_suggested(tmp_path: Path, line: str) -> None:
     ran = run(tmp_path, *line.split())
     assert (ran.exit, "Did you mean" in ran.text) == (2, False)
 
@@ -110,7 +114,7 @@ def test_every_list_of_commands_fits_a_terminal(tmp_path: Path, group: str) -> N
     assert max(map(len, run(tmp_path, *group.split(), "--help").out.splitlines())) < 80
 
 
-def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> None:
+def test_options_are_accepted_in_any_position_and_a_double_dash_ends_them(tmp_path: Path) -> None:
     downloads = ConsumerDir(tmp_path)
     downloads.put("-w", b"evil")
     assert downloads.answer("widget.tar.gz --version 1.0 ./-w") == (3, "artifact.other")
@@ -118,20 +122,20 @@ def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("name", ["--renamed", "--trust=x", "--help", "--"])
-def test_the_name_of_a_file_never_passes_for_an_option(tmp_path: Path, name: str) -> None:
+def test_an_option_that_is_also_the_name_of_a_local_file_is_refused(tmp_path: Path, name: str) -> None:
     (tmp_path / name).touch()
     ran = run(tmp_path, "verify", name)
     assert (ran.exit, "also the name of a file here" in ran.text) == (2, True)
 
 
-def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Path) -> None:
+def test_a_broken_pipe_exits_silently_with_a_failure_code(tmp_path: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "wb") as out, start(ConsumerDir(tmp_path), out) as process:
         assert (process.communicate(timeout=MAX_WAIT_SECONDS)[1], process.returncode) == (b"", 2)
 
 
-def test_a_command_names_the_add_on_that_it_lacks(
+def test_a_command_whose_module_is_missing_names_the_missing_component(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(COMMANDS, "sketch", Command("quorumseal_addons.drawings.sketch_command", "draw"))
@@ -140,13 +144,13 @@ def test_a_command_names_the_add_on_that_it_lacks(
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for lack of /dev/full")
-def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
+def test_a_full_disk_prints_a_one_line_error_instead_of_a_traceback(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
         message = process.communicate(timeout=MAX_WAIT_SECONDS)[1].decode()
     assert (message, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
 
 
-def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
+def test_symbols_are_escaped_when_the_output_encoding_is_ascii(tmp_path: Path) -> None:
     with start(ConsumerDir(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
         assert process.communicate(timeout=MAX_WAIT_SECONDS)[0].startswith(
             rb"\u2713 Verified: widget.tar.gz is widget 1.0"
@@ -154,7 +158,7 @@ def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_long_hashing_shows_progress_and_an_interrupt_wipes_it_away(tmp_path: Path) -> None:
+def test_slow_hashing_shows_a_progress_line_that_an_interrupt_clears(tmp_path: Path) -> None:
     downloads, (terminal, program_end), shown = ConsumerDir(tmp_path), pty.openpty(), b""
     os.truncate(tmp_path / "widget.tar.gz", 50 * 10**9)
     with start(downloads, program_end, program_end, TERM="xterm", NO_COLOR="1") as process:

@@ -20,7 +20,9 @@ def type_at_terminal(monkeypatch: pytest.MonkeyPatch, text: str) -> None:
 
 
 @pytest.mark.parametrize("typed", ["\n", "no\n", "N\n", "", "y\n", "y\n\nyes\n"])
-def test_enter_no_and_the_end_of_input_cancel(monkeypatch: pytest.MonkeyPatch, typed: str) -> None:
+def test_an_empty_answer_no_or_end_of_input_cancels_the_prompt(
+    monkeypatch: pytest.MonkeyPatch, typed: str
+) -> None:
     type_at_terminal(monkeypatch, typed)
     with pytest.raises(UserFacingError) as raised:
         prompts.confirm(yes=False)
@@ -36,7 +38,7 @@ def test_an_unclear_answer_repeats_the_prompt_with_a_hint(
     assert capsys.readouterr() == ("", PROMPT + HINT + PROMPT)
 
 
-def test_d_shows_the_diff_and_repeats_the_prompt(
+def test_answering_d_shows_the_diff_and_repeats_the_prompt(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     type_at_terminal(monkeypatch, "d\nyes\n")

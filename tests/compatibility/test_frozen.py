@@ -39,12 +39,12 @@ def fields_of(value: Any, path: str = "") -> set[str]:
     return {path if path.endswith((".as_of", ".message")) else f"{path} = {value!r}"}
 
 
-def test_this_version_is_frozen() -> None:
+def test_compatibility_fixtures_exist_for_the_current_version() -> None:
     assert quorumseal.__version__ in [path.name for path in FROZEN], "see scripts/freeze.py"
 
 
 @each_version
-def test_no_private_key_is_frozen(frozen: Path) -> None:
+def test_compatibility_fixtures_contain_no_private_keys(frozen: Path) -> None:
     assert [
         path for path in frozen.rglob("*") if path.is_file() and b"PRIVATE KEY" in path.read_bytes()
     ] == []
@@ -52,7 +52,7 @@ def test_no_private_key_is_frozen(frozen: Path) -> None:
 
 @each_version
 @pytest.mark.parametrize(("version", "exit_code", "code"), VERDICTS)
-def test_its_bundles_status_and_trust_file_give_the_same_answers(
+def test_saved_consumer_fixtures_still_verify_with_the_same_results(
     frozen: Path, version: str, exit_code: int, code: str | None, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(words_for(frozen, version)) == exit_code
@@ -61,7 +61,7 @@ def test_its_bundles_status_and_trust_file_give_the_same_answers(
 
 @pytest.mark.slow
 @each_version
-def test_the_go_verifier_gives_the_same_answers(
+def test_the_go_verifier_gives_the_expected_results_for_saved_consumer_fixtures(
     frozen: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     for version, exit_code, code in VERDICTS:

@@ -23,7 +23,7 @@ def contents_of(directory: Path) -> dict[Path, bytes]:
 
 
 @pytest.mark.parametrize("name", ["widget@1.0.quorumseal.json", "status.json", "trust.json"])
-def test_a_file_of_a_later_format_asks_for_an_upgrade_but_not_from_the_download_directory(
+def test_a_file_in_a_newer_format_recommends_upgrading_from_the_original_source(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(shutil.copytree(FROZEN[0] / "consumer", tmp_path / "consumer"))
@@ -38,7 +38,7 @@ def test_a_file_of_a_later_format_asks_for_an_upgrade_but_not_from_the_download_
 @pytest.mark.parametrize(
     ("name", "old", "new"), [("agent.toml", "name =", "later = true\nname ="), ("trust.json", "/v1", "/v2")]
 )
-def test_a_home_of_a_later_version_is_left_as_it_is(
+def test_an_agent_home_from_a_newer_version_is_refused_and_left_unchanged(
     name: str, old: str, new: str, team: ProcessOrg, capsys: pytest.CaptureFixture[str]
 ) -> None:
     _, home = thaw(UPGRADABLE[0], team)
@@ -51,7 +51,7 @@ def test_a_home_of_a_later_version_is_left_as_it_is(
 
 
 @pytest.mark.slow
-def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_install(
+def test_an_agent_that_is_too_old_for_the_coordinator_is_told_to_upgrade(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with GrpcOrg(str(tmp_path / "database")) as served:
@@ -69,14 +69,16 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
         assert served.link("dan").read_log(None, 0).entries
 
 
-def test_a_python_that_is_too_old_is_told_so_before_it_meets_newer_syntax() -> None:
+def test_an_unsupported_python_version_exits_with_installation_advice() -> None:
     program = "import sys; sys.version_info = (3, 10); import quorumseal"
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert (ended.returncode, ended.stderr.splitlines()[-1]) == (2, "  pipx install --python python3.11 .")
 
 
 @pytest.mark.parametrize("file", ["coordinator.py", "coordinator/__init__.py"])
-def test_a_strangers_module_of_the_same_name_is_named_and_never_run(file: str, tmp_path: Path) -> None:
+def test_an_unrelated_module_named_coordinator_is_reported_and_never_imported(
+    file: str, tmp_path: Path
+) -> None:
     (tmp_path / file).parent.mkdir(exist_ok=True)
     (tmp_path / file).write_text("raise RuntimeError('it ran')\n")
     words = [sys.executable, "-m", "quorumseal", "coordinator", "init", "acme"]

@@ -28,12 +28,12 @@ def source_of(*directories: str) -> str:
     return "".join(path.read_text("utf-8") for name in directories for path in (ROOT / name).rglob("*.py"))
 
 
-def test_the_formats_are_those_of_the_kernel() -> None:
+def test_the_documented_formats_match_the_kernels_formats() -> None:
     types = re.findall(r'TYPE = "https://quorumseal.dev/(.*)"', source_of("quorumseal/kernel"))
     assert sorted(names_in_row("Format 1")) == sorted(types)
 
 
-def test_the_page_lists_every_exit_code() -> None:
+def test_the_compatibility_page_lists_every_exit_code() -> None:
     assert [int(code) for code in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(ExitCode)
 
 
@@ -61,12 +61,12 @@ def test_a_record_has_the_promised_fields() -> None:
     assert names_in_row("A release record") == list(json.loads((FROZEN[-1] / "record.json").read_bytes()))
 
 
-def test_the_page_lists_every_stable_grpc_method() -> None:
+def test_the_compatibility_page_lists_every_stable_grpc_method() -> None:
     methods = wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
     assert [*names_in_row("Stable methods"), "CallAddOn"] == [method.name for method in methods]
 
 
-def test_the_function_takes_returns_and_raises_what_is_promised() -> None:
+def test_the_python_verify_function_has_the_documented_parameters_result_and_errors() -> None:
     assert names_in_row("Parameters") == list(inspect.signature(quorumseal.verify).parameters)
     assert quorumseal.__all__ == ["QuorumsealError", "verify"]
     trust, at = FILES / "trust.json", soon_after(FROZEN[-1])

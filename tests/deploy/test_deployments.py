@@ -26,7 +26,7 @@ def judge(program: str, *words: str | Path) -> str:
 
 
 @pytest.mark.slow
-def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
+def test_the_unit_files_pass_systemd_analyze_verify(tmp_path: Path) -> None:
     units = [path for path in (DEPLOY / "systemd").iterdir() if path.suffix in (".service", ".timer")]
     for unit in units:  # systemd-analyze checks that each unit's program exists.
         (tmp_path / unit.name).write_text(
@@ -36,7 +36,7 @@ def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_compose_and_prometheus_take_their_files(tmp_path: Path) -> None:
+def test_the_compose_file_and_prometheus_rules_pass_their_validators(tmp_path: Path) -> None:
     (tmp_path / ".env").write_text("HOST=releases.acme.example\nPASSWORD_HASH='$2a$14$example'\n")
     files = "--file", DEPLOY / "container" / "compose.yaml", "--env-file", tmp_path / ".env"
     assert judge("docker-compose", *files, "--profile", "setup", "config", "--quiet") == ""
@@ -67,7 +67,7 @@ def test_alerts_and_dashboard_read_metrics_that_the_reference_names() -> None:
     assert read <= set(re.findall(r"quorumseal_\w+", (ROOT / "docs/reference/metrics.md").read_text()))
 
 
-def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> None:
+def test_the_container_includes_all_packages_requires_hashes_and_does_not_run_as_root() -> None:
     copied = {name for line in re.findall(r"(?m)^COPY ([^-].*) \S+$", CONTAINERFILE) for name in line.split()}
     allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".dockerignore").read_text())
     assert {"quorumseal", "coordinator", "signer_agent", "auditor"} <= copied

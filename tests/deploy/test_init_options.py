@@ -20,7 +20,9 @@ def read_toml(team: ProcessOrg, name: str) -> dict[str, Any]:
     return tomllib.loads((team.computer(OPERATOR) / "quorumseal-coordinator" / name).read_text())
 
 
-def test_init_says_that_verification_depends_on_the_url(team: ProcessOrg) -> None:
+def test_init_with_a_url_sets_the_status_url_and_warns_that_verification_depends_on_it(
+    team: ProcessOrg,
+) -> None:
     shown = team.run(OPERATOR, f"{INIT} --url https://releases.acme.example/").text
     status_url = "https://releases.acme.example/bundles/status.json"
     assert f"{status_url}. While that server is down" in shown
@@ -30,7 +32,7 @@ def test_init_says_that_verification_depends_on_the_url(team: ProcessOrg) -> Non
     assert settings["dashboard"] == {"url": "https://releases.acme.example", "behind_sign_in": True}
 
 
-def test_init_says_what_is_lost_without_a_url(team: ProcessOrg) -> None:
+def test_init_without_a_url_warns_that_revoked_releases_will_still_verify(team: ProcessOrg) -> None:
     assert "a revoked release will still verify" in team.run(OPERATOR, INIT).text
     assert not {"ci", "dashboard"} & read_toml(team, "coordinator.toml").keys()
 

@@ -35,7 +35,9 @@ def write(directory: Path, files: dict[str, str]) -> Path:
 
 
 @pytest.mark.slow
-def test_a_release_is_made_of_the_commit_and_of_nothing_that_its_maker_has(tmp_path: Path) -> None:
+def test_a_release_build_uses_only_the_git_commit_and_ignores_local_files_and_settings(
+    tmp_path: Path,
+) -> None:
     committed = {"a.txt": "one\n", "scripts/environment": ENVIRONMENT, "scripts/releasing/files.py": FILES}
     source = write(tmp_path / "source", {**committed, "scripts/__init__.py": ""})
     shutil.copy(ROOT / "scripts/release", source / "scripts")
@@ -90,7 +92,7 @@ def test_an_archive_does_not_depend_on_order_time_or_umask(tmp_path: Path) -> No
     assert one.with_suffix(".tar").read_bytes() == other.with_suffix(".tar").read_bytes()
 
 
-def test_a_base_that_can_move_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_base_image_that_is_not_pinned_by_digest_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     monkeypatch.setenv("BASE", f"python:3.13@sha256:{'0' * 64}")
     assert choose_base() == os.environ["BASE"]
@@ -99,7 +101,7 @@ def test_a_base_that_can_move_is_refused(monkeypatch: pytest.MonkeyPatch) -> Non
         choose_base()
 
 
-def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads_it(tmp_path: Path) -> None:
+def test_the_sbom_lists_the_packages_in_the_image_and_the_inspector_can_read_it(tmp_path: Path) -> None:
     name = "opt/quorumseal/lib/python3.13/site-packages/Py_NaCl-1.6.dist-info/METADATA"
     layer = write(tmp_path / "layer", {name: "Name: Py_NaCl\nVersion: 1.6\n"})
     index, manifest = {"manifests": [{"digest": "sha256:aa"}]}, {"layers": [{"digest": "sha256:bb"}]}
@@ -111,7 +113,7 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
 
 
 @pytest.mark.slow
-def test_the_projects_own_policy_needs_the_rebuilder(team: ProcessOrg) -> None:
+def test_the_projects_own_release_policy_requires_a_rebuilders_approval(team: ProcessOrg) -> None:
     team.copy_to("alice", ROOT / "docs/examples/releasing/policy.toml")
     summary = team.run("alice", "policy check policy.toml").text
     assert "Requires 2 approvals from maintainers and 1 approval from rebuilders" in summary

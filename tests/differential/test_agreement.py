@@ -19,13 +19,15 @@ FAULTS_OF_DOCUMENTS: Final = (
 """The specification (section 6) allows verifiers to report different codes within this group."""
 
 
-def test_each_story_ends_as_the_specification_says(judge_in_go: Callable[[Json], Json]) -> None:
+def test_both_verifiers_give_the_specified_verdict_for_each_scenario(
+    judge_in_go: Callable[[Json], Json],
+) -> None:
     for judge in judge_in_python, judge_in_go:
         assert {story: verdict_of(judge(play_honestly(story)[0])) for story in STORIES} == STORIES
 
 
 @pytest.mark.parametrize("half", [0, 1], ids=["even seeds", "odd seeds"])
-def test_both_verifiers_agree_on_mutants(
+def test_the_python_and_go_verifiers_agree_on_mutated_inputs(
     half: int, judge_in_go: Callable[[Json], Json], count: Callable[..., int]
 ) -> None:
     judgements = compare(range(half, count(800, deep=100_000), 2), judge_in_go)

@@ -43,7 +43,7 @@ def test_a_page_uses_only_commands_and_options_that_exist(page: Path) -> None:
     assert [*find_mistakes(page.read_text())] == []
 
 
-def test_an_unknown_command_or_option_is_noticed() -> None:
+def test_the_documentation_checker_detects_an_unknown_command_or_option() -> None:
     page = "Run `quorumseal start`.\n$ quorumseal reject \\\n  --why x\n`quorumseal policy sign --yes`"
     assert [line.split()[0] for line in find_mistakes(page)] == ["start", "reject"]
 

@@ -20,7 +20,7 @@ from scripts.error_reference import collect_entries
         ("quorumseal/a.py", "", "policy.expired is no longer in the source. Remove it."),
     ],
 )
-def test_a_difference_between_codes_and_entries_fails_with_advice(
+def test_generating_the_error_reference_fails_with_advice_if_codes_and_entries_differ(
     tmp_path: Path, name: str, source: str, advice: str
 ) -> None:
     (tmp_path / name).parent.mkdir(parents=True)

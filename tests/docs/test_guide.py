@@ -23,7 +23,7 @@ quorumseal doctor
 """
 
 
-def test_commands_come_from_console_and_shell_blocks() -> None:
+def test_guide_commands_are_extracted_from_console_and_shell_blocks() -> None:
     page = "1. Step\n\n   ```console\n   $ a \\\n       b\n   out\n   $ c\n   ```\n```sh\n# note\nd\n```\n"
     assert read_examples(page) == [Example("a b", "out\n"), Example("c"), Example("d")]
 
@@ -36,20 +36,20 @@ def test_commands_come_from_console_and_shell_blocks() -> None:
         "sha256:fe01...",
     ],
 )
-def test_dates_digests_wrapping_and_omitted_text_may_differ(shown: str) -> None:
+def test_guide_output_matching_tolerates_dates_digests_wrapping_and_marked_omissions(shown: str) -> None:
     check_output(shown, PRINTED)
 
 
 @pytest.mark.parametrize(
     "shown", ["✓ Approved widget 1.1", "Next: wait\n[...]\n✓ Approved", "10:15 UTC.\nNext: wait"]
 )
-def test_other_words_another_order_and_unmarked_gaps_fail(shown: str) -> None:
+def test_guide_output_matching_fails_on_changed_words_order_or_unmarked_omissions(shown: str) -> None:
     with pytest.raises(AssertionError, match="The page shows"):
         check_output(shown, PRINTED)
 
 
 @pytest.mark.slow
-def test_answers_are_typed_and_a_command_that_did_not_run_is_reported(
+def test_the_guide_runner_answers_prompts_and_reports_commands_that_were_not_run(
     team: ProcessOrg, tmp_path: Path
 ) -> None:
     (tmp_path / "page.md").write_text(PAGE)

@@ -121,7 +121,7 @@ def test_all_pages_are_accessible_and_hide_no_text(page: Page, site: Path) -> No
     assert not problems, "\n".join(problems)
 
 
-def test_a_newcomers_question_finds_its_page_among_the_first_three(page: Page) -> None:
+def test_site_search_ranks_the_right_page_in_the_top_three_for_common_questions(page: Page) -> None:
     found = {query: [link.partition("#")[0] for link, _ in search(page, query)[:3]] for query in QUESTIONS}
     assert {
         query: links for query, links in found.items() if f"docs/{QUESTIONS[query]}.html" not in links

@@ -21,7 +21,7 @@ REFUSED = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
-def test_a_reader_accepts_its_seeds_and_survives_its_corpus(name: str) -> None:
+def test_each_fuzz_target_accepts_its_seeds_and_does_not_crash_on_its_corpus(name: str) -> None:
     target = load_target(name)
     if name not in ("bundle", "status"):  # their drafts have a test of their own
         assert [seed[:200] for seed in target.seeds() if not target.read(seed)] == []
@@ -39,13 +39,13 @@ def test_each_target_has_a_corpus() -> None:
 
 
 @pytest.mark.slow
-def test_each_draft_is_sealed_into_the_answer_of_its_story() -> None:
+def test_each_unmodified_fuzz_seed_gets_its_expected_verdict_once_signed() -> None:
     codes = {name: judge(b"0" + draft) for name, draft in honest_drafts().items()}
     assert {name: code for name, code in codes.items() if code} == REFUSED
 
 
 @pytest.mark.slow
-def test_the_oracle_notices_a_verifier_that_believes_any_signature(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_oracle_detects_a_verifier_that_accepts_any_signature(monkeypatch: pytest.MonkeyPatch) -> None:
     forged = honest_drafts()["release"].replace(b'"version":"1.0"', b'"version":"6.6"')
     codes = [judge(b"%d%b" % (theft, forged)) for theft in CompromiseLevel]
     assert codes == ["statement.signature"] * 3 + [""]
@@ -62,7 +62,9 @@ def test_the_oracle_notices_a_reader_that_overlooks_a_file(monkeypatch: pytest.M
 
 
 @pytest.mark.slow
-def test_the_oracle_notices_a_page_that_believes_any_signature(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_oracle_detects_an_approval_page_that_accepts_any_signature(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     forged = next(phone.drafts()).replace(b'"version":"1.0"', b'"version":"6.6"')
     assert phone.read_answer(forged)
 

@@ -31,7 +31,9 @@ REVOKED: Final = Revocation(
         ("hold", replace(REVOKED, until=START + 3 * DAY)),
     ],
 )
-def test_the_outcome_names_the_commit_and_what_it_revokes(action: str, revocation: Revocation | None) -> None:
+def test_an_outcome_contains_the_commit_digest_and_any_revocation(
+    action: str, revocation: Revocation | None
+) -> None:
     entries = entries_of(action=action, product="gadget", version="2", artifacts=ARTIFACTS)
     assert read_commit(POLICY, entries).outcome == Outcome(commit=entries[-1].digest, revocation=revocation)
 
@@ -40,25 +42,27 @@ def test_the_outcome_names_the_commit_and_what_it_revokes(action: str, revocatio
     "changes",
     [{"type": EntryType.ABORT}, {"policy": FOREIGN}, {"ceremony": FOREIGN}, {"previous": ENTRIES[-3].digest}],
 )
-def test_the_last_entry_is_a_commit_in_its_place(changes: dict[str, Any]) -> None:
+def test_a_ceremony_must_end_with_a_correctly_chained_commit_entry(changes: dict[str, Any]) -> None:
     assert answer(read_commit, POLICY, (*ENTRIES[:-1], replace(ENTRIES[-1], **changes))) == "ceremony.chain"
 
 
 @pytest.mark.parametrize("order", ["01235", "01345", "021345", "0123455"])
-def test_no_entry_is_left_out_moved_or_repeated(order: str) -> None:
+def test_a_ceremony_with_a_missing_reordered_or_repeated_entry_is_refused(order: str) -> None:
     assert answer(read_commit, POLICY, [ENTRIES[int(index)] for index in order]) == "ceremony.chain"
 
 
 @pytest.mark.parametrize(("ahead", "expected"), [(-DAY, OK), (SKEW, OK), (SKEW + TICK, "statement.time")])
-def test_no_request_is_dated_more_than_five_minutes_after_the_commit(ahead: timedelta, expected: str) -> None:
+def test_a_request_dated_over_five_minutes_after_its_commit_entry_is_refused(
+    ahead: timedelta, expected: str
+) -> None:
     assert answer(read_commit, POLICY, entries_of(signed_at=START + ahead)) == expected
 
 
-def test_no_rule_reads_the_date_of_a_decision() -> None:
+def test_a_decision_dated_in_the_future_does_not_invalidate_the_ceremony() -> None:
     said = rejection("erin", request("rita", POLICY, START), START + DAY, "")
     last = entry_after(ENTRIES[-2], "statement", said)
     assert answer(read_commit, POLICY, (*ENTRIES[:-1], last, entry_after(last, "commit"))) == OK
 
 
-def test_a_commit_does_not_stand_in_for_a_quorum() -> None:
+def test_a_commit_entry_without_a_quorum_is_refused() -> None:
     assert answer(read_commit, POLICY, entries_of("")) == "quorum.short"

@@ -41,7 +41,7 @@ DIRECTORY: Final = tuple(file(name, name, in_directory=True) for name in NAMES)
         ("with the marks first", "x (1).zip", "x (1).zip"),
     ],
 )
-def test_a_single_file_has_the_hash_of_the_artifact_it_is_called_like(
+def test_a_file_must_have_the_hash_of_the_artifact_that_its_name_matches(
     case: str, path: str, name: str
 ) -> None:
     assert match_files(ASKED, [file(path, name)], renamed=False) == (subject(name, name.encode()),), case
@@ -49,13 +49,13 @@ def test_a_single_file_has_the_hash_of_the_artifact_it_is_called_like(
 
 
 @pytest.mark.parametrize("path", ["other.zip", "tool", "X.zip", "ax.zip", "image"])
-def test_a_file_that_is_called_like_none_needs_the_consumers_leave(path: str) -> None:
+def test_a_file_whose_name_matches_no_artifact_requires_the_renamed_option(path: str) -> None:
     assert answer(match_files, ASKED, [file(path, "mac/tool")], renamed=False) == RENAMED
     assert match_files(ASKED, [file(path, "mac/tool")], renamed=True) == (subject("mac/tool", b"mac/tool"),)
     assert answer(match_files, ASKED, [file(path, "image")], renamed=True) == OTHER
 
 
-def test_a_renamed_file_is_the_first_artifact_with_its_hash() -> None:
+def test_a_renamed_file_matches_the_first_artifact_with_its_hash() -> None:
     twins = replace(ASKED, artifacts=(subject("b", b"same"), subject("a", b"same")))
     assert match_files(twins, [file("c", "same")], renamed=True) == twins.artifacts[:1]
 
@@ -76,7 +76,7 @@ def test_a_renamed_file_is_the_first_artifact_with_its_hash() -> None:
         ),
     ],
 )
-def test_a_directory_is_the_whole_release_under_its_exact_names(
+def test_a_directory_must_contain_the_whole_release_under_its_exact_file_names(
     case: str, files: tuple[ArtifactFile, ...], expected: str
 ) -> None:
     assert answer(match_files, ASKED, files, renamed=False) == expected, case
@@ -100,7 +100,7 @@ def test_a_directory_is_the_whole_release_under_its_exact_names(
         ),
     ],
 )
-def test_a_error_names_the_release_and_the_first_fault(
+def test_a_file_mismatch_error_names_the_release_and_the_first_problem(
     files: list[ArtifactFile], expected: dict[str, object]
 ) -> None:
     assert error_of(match_files, ASKED, files, renamed=False) == {"release": "widget 1.0", **expected}
@@ -119,12 +119,12 @@ def test_a_error_names_the_release_and_the_first_fault(
         "x.zip.tmp",
     ],
 )
-def test_a_browsers_marks_are_taken_off(path: str) -> None:
+def test_browser_download_suffixes_are_removed_from_file_names(path: str) -> None:
     assert without_browser_marks(path) == "x.zip"
 
 
 @pytest.mark.parametrize(
     "path", ["x (1000).zip", "x ().zip", "x (1)y.zip", "x.part.zip", "xpart", "x.tmp\n", "x (1)\n"]
 )
-def test_what_only_looks_like_them_stays(path: str) -> None:
+def test_file_names_that_only_resemble_browser_download_suffixes_are_unchanged(path: str) -> None:
     assert without_browser_marks(path) == path

@@ -45,14 +45,16 @@ def test_a_ceremony_keeps_each_statement_with_the_key_that_signed_it() -> None:
         ("no envelope", {"body": None}, MALFORMED),
     ],
 )
-def test_the_entry_of_a_statement_names_its_place(case: str, changes: dict[str, Any], expected: str) -> None:
+def test_a_statement_entry_must_have_the_right_type_policy_and_chain_links(
+    case: str, changes: dict[str, Any], expected: str
+) -> None:
     assert answer(open_ceremony, POLICY, replace(OPENING, **changes)) == expected, case
     assert answer(add_decision, open_ceremony(POLICY, OPENING), replace(DECIDING, **changes)) == expected, (
         case
     )
 
 
-def test_a_request_under_another_policy_is_refused_whichever_its_entry_names() -> None:
+def test_a_request_under_another_policy_is_refused_whichever_policy_its_entry_names() -> None:
     opening, _ = entries_of("", under=policy_with(notes={}))
     assert answer(open_ceremony, POLICY, opening) == CHAIN
     assert answer(open_ceremony, POLICY, replace(opening, policy=POLICY.digest)) == CHAIN
@@ -88,7 +90,7 @@ def test_a_ceremony_opens_with_a_request_that_its_signer_signed(
         ("a request", sign(ASKED, "rita"), "format.unknown"),
     ],
 )
-def test_it_goes_on_with_genuine_decisions_on_that_request(
+def test_a_ceremony_accepts_only_validly_signed_decisions_on_its_own_request(
     case: str, envelope: Envelope, expected: str
 ) -> None:
     entry = entry_after(OPENING, "statement", envelope)
@@ -99,12 +101,14 @@ def test_it_goes_on_with_genuine_decisions_on_that_request(
     ("decisions", "expected"),
     [("alice, bob, alice", CHAIN), ("alice, alice/stick", CHAIN), ("alice, alice as engineering", OK)],
 )
-def test_no_statement_stands_twice_even_by_another_key(decisions: str, expected: str) -> None:
+def test_a_duplicate_statement_is_refused_even_if_another_key_signed_it(
+    decisions: str, expected: str
+) -> None:
     assert answer(ceremony_of, decisions) == expected
 
 
 @pytest.mark.parametrize(("before", "expected"), [(997, OK), (998, CHAIN)])
-def test_a_request_and_998_decisions_fill_a_ceremony(before: int, expected: str) -> None:
+def test_a_ceremony_accepts_at_most_998_decisions(before: int, expected: str) -> None:
     crowded = replace(open_ceremony(POLICY, OPENING), decisions=ceremony_of("bob").decisions * before)
     assert answer(add_decision, crowded, DECIDING) == expected
 
@@ -120,11 +124,13 @@ def test_a_request_and_998_decisions_fill_a_ceremony(before: int, expected: str)
         ("rita", "break-glass", "bob/phone rejects, alice/stick", OK),
     ],
 )
-def test_a_passkey_neither_asks_nor_breaks_glass(by: str, action: str, decisions: str, expected: str) -> None:
+def test_a_passkey_cannot_sign_a_request_or_approve_a_break_glass_release(
+    by: str, action: str, decisions: str, expected: str
+) -> None:
     assert answer(ceremony_of, decisions, by=by, action=action) == expected
 
 
-def test_a_temporary_action_ends_its_time_after_the_request_was_signed() -> None:
+def test_the_duration_of_a_temporary_action_starts_when_its_request_is_signed() -> None:
     assert ceremony_of("", action="hold", signed_at=START - DAY).until == START + 2 * DAY
     assert ceremony_of("", action="release").until is None
     assert ceremony_of("", action="hold", product="gizmo").until is None

@@ -56,7 +56,7 @@ def test_too_few_distinct_witnesses_are_refused_with_their_number(looks: dict[in
     assert error_of(check_witnessed, *cosigned(looks), LOG) == expected
 
 
-def test_a_witness_with_a_void_key_does_not_count() -> None:
+def test_a_witness_with_a_revoked_key_does_not_count() -> None:
     seen = cosigned({1: "alice carol", 6: "frank"})
     assert check_witnessed(*seen, LOG, {key("alice/witness").id}).at == START + 6 * MINUTE
 
@@ -72,19 +72,19 @@ def test_only_a_plain_ed25519_key_signs_or_cosigns(changes: dict[str, Any]) -> N
 
 
 @pytest.mark.parametrize("other", [log("alice", by="mallory"), log("alice", origin="log.acme.example/2")])
-def test_a_checkpoint_of_another_log_proves_nothing(other: LogConfig) -> None:
+def test_a_checkpoint_of_another_log_is_refused(other: LogConfig) -> None:
     assert answer(check_witnessed, *cosigned({1: "alice"}), other) == "log.proof"
 
 
 @pytest.mark.parametrize(
     "changes", [{"index": 0}, {"inclusion": ()}, {"inclusion": (bytes(32),)}, {"checkpoint": b""}]
 )
-def test_one_false_proof_spoils_a_good_one(changes: dict[str, Any]) -> None:
+def test_an_invalid_inclusion_proof_is_refused_even_alongside_a_valid_one(changes: dict[str, Any]) -> None:
     entry, (proof,) = cosigned({1: "alice carol"})
     assert answer(check_witnessed, entry, [proof, replace(proof, **changes)], LOG) == "log.proof"
 
 
-def test_a_proof_is_of_one_entry() -> None:
+def test_an_inclusion_proof_is_refused_for_a_different_entry() -> None:
     entry, proofs = cosigned({1: "alice carol"})
     assert answer(check_witnessed, replace(entry, body={}), proofs, LOG) == "log.proof"
 

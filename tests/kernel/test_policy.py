@@ -41,11 +41,13 @@ NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(label)) for labe
         ("a second more", rule("break-glass", TWO, "a", lasts=14 * DAY + SECOND), INVALID),
     ],
 )
-def test_only_temporary_rules_end_and_nobody_acts_alone(case: str, draft: Rule, expected: str) -> None:
+def test_only_temporary_rules_have_a_duration_and_no_rule_lets_one_person_act_alone(
+    case: str, draft: Rule, expected: str
+) -> None:
     assert answer(reread, draft) == expected, case
 
 
-def test_a_root_names_no_role_twice() -> None:
+def test_a_root_quorum_with_a_duplicate_role_is_refused() -> None:
     assert answer(reread, replace(ROOT, quorum=(need("root"), need("root", 2)))) == INVALID
 
 
@@ -70,7 +72,7 @@ def test_a_root_names_no_role_twice() -> None:
         ("a release key is revoked", {"revoked_keys": revoked_keys("release-key")}, INVALID),
     ],
 )
-def test_a_policy_lists_nothing_twice_and_no_revoked_key(
+def test_a_policy_with_duplicates_or_a_revoked_key_in_use_is_refused(
     case: str, changes: dict[str, Any], expected: str
 ) -> None:
     assert answer(reread, policy_with(**changes)) == expected, case
@@ -80,7 +82,9 @@ def test_a_policy_lists_nothing_twice_and_no_revoked_key(
     ("witnesses", "threshold", "expected"),
     [(0, 1, OK), (64, 32, OK), (65, 1, MALFORMED), (1, 0, MALFORMED), (64, 33, MALFORMED)],
 )
-def test_a_log_needs_1_to_32_of_up_to_64_witnesses(witnesses: int, threshold: int, expected: str) -> None:
+def test_a_log_has_at_most_64_witnesses_and_a_threshold_from_1_to_32(
+    witnesses: int, threshold: int, expected: str
+) -> None:
     assert answer(reread, log("alice " * witnesses, threshold)) == expected
 
 
@@ -93,6 +97,6 @@ def test_a_rule_is_found_by_action_and_product() -> None:
     assert policy.find_rule(Action.HOLD, "gizmo") is None
 
 
-def test_a_lineage_is_the_history_and_then_the_policy_itself() -> None:
+def test_a_policys_lineage_is_its_history_followed_by_its_own_digest() -> None:
     policy = policy_with(history=(FOREIGN, FIRST.policy.digest))
     assert policy.lineage == (FOREIGN, FIRST.policy.digest, policy.digest)

@@ -26,7 +26,7 @@ def most_seated(seats: str, roles_of: Mapping[str, Set[str]]) -> int:
 @pytest.mark.parametrize(
     ("seats", "signers"), [("abc", "xyz"), ("aab", "wxyz"), ("aabb", "wxyz"), ("abbc", "xyz")]
 )
-def test_as_many_seats_are_filled_as_can_be_whoever_holds_which_roles(seats: str, signers: str) -> None:
+def test_seat_assignment_is_maximal_for_every_combination_of_signer_roles(seats: str, signers: str) -> None:
     thresholds = Counter(seats)
     quorum = [need(role, threshold) for role, threshold in thresholds.items()]
     choices = [set("".join(roles)) for roles in product(*(("", role) for role in thresholds))]
@@ -39,13 +39,13 @@ def test_as_many_seats_are_filled_as_can_be_whoever_holds_which_roles(seats: str
         assert seated == fill_seats(quorum, dict(reversed(roles_of.items()))), roles_of
 
 
-def test_one_signer_can_move_all_others_along_ten_roles() -> None:
+def test_seat_assignment_reassigns_signers_along_a_chain_of_ten_roles() -> None:
     roles_of = {f"s{number}": {f"r{number}", f"r{number + 1}"} for number in range(9)} | {"tail": {"r0"}}
     seated = fill_seats([need(f"r{number}") for number in range(10)], roles_of)
     assert seated == {f"s{number}": f"r{number + 1}" for number in range(9)} | {"tail": "r0"}
 
 
-def test_a_need_stands_for_as_many_seats_as_its_threshold() -> None:
+def test_the_seat_count_of_a_quorum_is_the_sum_of_its_thresholds() -> None:
     assert count_seats(FOUR) == 4
 
 
@@ -55,7 +55,7 @@ def test_a_threshold_is_one_to_sixty_four(threshold: int, expected: str) -> None
 
 
 @pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (10, OK), (11, MALFORMED)])
-def test_a_quorum_has_one_to_ten_needs(size: int, expected: str) -> None:
+def test_a_quorum_has_one_to_ten_role_requirements(size: int, expected: str) -> None:
     assert (
         answer(reread, replace(ROOT, quorum=tuple(need(f"r{number}") for number in range(size)))) == expected
     )

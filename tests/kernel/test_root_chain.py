@@ -52,14 +52,14 @@ MIXED: Final = replace(
         ("signatures up to the pinned one are not judged", "ann ben-by-himself cy-by-ann", CY, OK),
     ],
 )
-def test_roots_form_a_chain_through_the_pinned_one(
+def test_roots_must_form_a_chain_that_includes_the_pinned_root(
     case: str, roots: str, pinned: PolicyFixture, expected: str
 ) -> None:
     signed = replace(CY.signed, roots=tuple(ROOTS[name] for name in roots.split()))
     assert answer(open_policy, signed, pinned.root.digest) == expected, case
 
 
-def test_the_policy_that_was_signed_is_returned() -> None:
+def test_open_policy_returns_the_policy_of_a_valid_root_chain() -> None:
     assert open_policy(CY.signed, ANN.root.digest) == CY.policy
 
 
@@ -82,7 +82,9 @@ def test_the_policy_that_was_signed_is_returned() -> None:
         ("it is not read before it is vouched for", replace(BEN.signed, policy=ROOTS["ann"]), "root.quorum"),
     ],
 )
-def test_a_policy_belongs_to_the_last_root(case: str, signed: SignedPolicy, expected: str) -> None:
+def test_a_policy_must_name_and_be_signed_by_the_latest_root(
+    case: str, signed: SignedPolicy, expected: str
+) -> None:
     assert answer(open_policy, signed, ANN.root.digest) == expected, case
 
 
@@ -97,7 +99,9 @@ def test_a_policy_belongs_to_the_last_root(case: str, signed: SignedPolicy, expe
         ("a person in another role", "ben cy", {"ben": "board"}),
     ],
 )
-def test_distinct_persons_govern_with_their_own_keys(case: str, by: str, seated: dict[str, str]) -> None:
+def test_a_root_quorum_counts_distinct_people_and_excludes_passkeys_and_machine_signers(
+    case: str, by: str, seated: dict[str, str]
+) -> None:
     first = PolicyFixture.create_first(MIXED, FIRST.policy, by)
     assert seat_root_signers(first.root, first.signed.policy) == seated, case
     assert answer(open_policy, first.signed, first.root.digest) == (OK if len(seated) == 2 else "root.quorum")

@@ -26,7 +26,7 @@ POLICY: Final = FIRST.policy
         ("alice/phone", "passkey-ecdsa-p256-sha256", "https://approve.acme.example"),
     ],
 )
-def test_a_key_of_each_scheme_knows_its_own_signature(
+def test_a_key_of_each_scheme_verifies_only_its_own_signatures(
     label: str, scheme: str, application: str | None
 ) -> None:
     listed = key(label)
@@ -72,7 +72,7 @@ def test_signers_of_an_envelope_are_the_listed_keys_with_a_valid_signature() -> 
     assert POLICY.signers_of(replace(envelope, payload=b"{}")) == ()
 
 
-def test_a_machine_is_no_person() -> None:
+def test_machine_signers_are_excluded_from_the_policys_persons() -> None:
     assert POLICY.persons == names("alice bob carol dan erin frank rita")
 
 
@@ -90,7 +90,7 @@ def test_a_machine_is_no_person() -> None:
         ),
     ],
 )
-def test_no_name_and_no_key_is_listed_twice(case: str, added: Signer, expected: str) -> None:
+def test_a_duplicate_signer_name_or_key_is_refused(case: str, added: Signer, expected: str) -> None:
     for roster in ROOT, POLICY:
         assert answer(reread, replace(roster, signers=(*roster.signers, added))) == expected, case
 

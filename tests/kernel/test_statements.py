@@ -31,7 +31,7 @@ from tests.kernel.results import FOREIGN, MALFORMED, OK, TICK, answer, reread
         ("it lifts", "hold", {"lifts": names(FOREIGN)}, MALFORMED),
     ],
 )
-def test_the_fields_of_a_request_agree(
+def test_a_request_with_inconsistent_fields_is_refused(
     case: str, action: str, changes: dict[str, Any], expected: str
 ) -> None:
     assert answer(reread, request("rita", FIRST.policy, START, action, **changes)) == expected, case
@@ -43,7 +43,7 @@ def test_a_request_has_up_to_a_thousand_artifacts(size: int, expected: str) -> N
     assert answer(reread, request("rita", FIRST.policy, START, artifacts=artifacts)) == expected
 
 
-def test_the_requesters_are_the_signer_and_the_person_named() -> None:
+def test_the_requesters_are_the_signer_and_the_person_on_whose_behalf_they_sign() -> None:
     assert request("rita", FIRST.policy, START).requesters == {"rita"}
     assert request("ci", FIRST.policy, START, on_behalf_of="rita").requesters == {"ci", "rita"}
 
@@ -52,5 +52,5 @@ def test_the_requesters_are_the_signer_and_the_person_named() -> None:
     ("action", "subjects"),
     [("release", (subject(),)), ("break-glass", NOTHING), ("revoke", NOTHING), ("hold", NOTHING)],
 )
-def test_only_approvals_of_a_release_are_about_its_artifacts(action: str, subjects: object) -> None:
+def test_only_regular_release_approvals_have_the_artifacts_as_subjects(action: str, subjects: object) -> None:
     assert request("rita", FIRST.policy, START, action).approval_subjects == subjects

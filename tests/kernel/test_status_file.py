@@ -55,7 +55,7 @@ def file_of(status: Status, by: str = "log", governance: PolicyFixture = FIRST) 
     return write_file(StatusFile(signed=governance.signed, status=sign(status, by)))
 
 
-def test_a_status_file_proves_its_policy_its_dates_and_its_outcomes() -> None:
+def test_a_valid_status_file_yields_its_policy_dates_and_outcomes() -> None:
     assert open_status(file_of(status_of()), TRUST) == PROVEN
 
 
@@ -76,12 +76,14 @@ def test_a_status_file_proves_its_policy_its_dates_and_its_outcomes() -> None:
         ("too few witnesses", file_of(status_of(witnesses="alice")), "log.witnesses"),
     ],
 )
-def test_the_log_signs_a_status_and_witnesses_saw_its_head(case: str, data: bytes, expected: str) -> None:
+def test_a_status_file_needs_the_log_keys_signature_and_a_witnessed_head(
+    case: str, data: bytes, expected: str
+) -> None:
     assert answer(open_status, data, TRUST) == expected, case
 
 
 @pytest.mark.parametrize(("seen", "expected"), [(HEADS[1], OK), (HEADS[2], OK), (FOREIGN, "status.invalid")])
-def test_its_outcomes_begin_with_those_that_the_policy_has_seen(seen: str, expected: str) -> None:
+def test_status_outcomes_must_include_the_head_that_the_policy_has_seen(seen: str, expected: str) -> None:
     second = FIRST.next(INITIAL_SIGNERS, seen=seen)
     data = file_of(status_of(replace(ENTRY, policy=second.policy.digest)), "log", second)
     assert answer(open_status, data, TRUST) == expected
@@ -94,7 +96,7 @@ def test_a_recent_revocation_counts_without_a_witness_and_a_recent_release_does_
     assert open_status(file_of(status_of(recent=recent)), TRUST) == replace(PROVEN, revocations=revocations)
 
 
-def test_a_recent_ceremony_needs_its_quorum() -> None:
+def test_an_unwitnessed_hold_in_a_status_file_still_needs_a_quorum() -> None:
     recent = (RecentCeremony(entries=entries_of("alice", action="hold")),)
     assert answer(open_status, file_of(status_of(recent=recent)), TRUST) == "quorum.short"
 
@@ -110,7 +112,7 @@ def test_a_status_has_1_to_32_proofs_and_up_to_100_ceremonies(
     assert answer(reread, replace(status, proofs=status.proofs * proofs)) == expected
 
 
-def test_a_commit_lies_within_the_head_after_its_first_place_and_all_later_ones() -> None:
+def test_a_commit_is_contained_in_every_head_from_its_first_occurrence() -> None:
     status = replace(PROVEN, commits=("a", "b", "a"), heads=("0", "1", "2", "3"))
     assert [status.heads_containing(commit) for commit in "abc"] == [{"1", "2", "3"}, {"2", "3"}, set()]
 
@@ -135,7 +137,7 @@ EXPIRY: Final = FIRST.policy.expires
         (EXPIRY, EXPIRY, EXPIRY - TICK, EXPIRY, {"code": "policy.expired", "expired": EXPIRY}),
     ],
 )
-def test_a_status_is_fresh_up_to_the_millisecond(
+def test_status_freshness_limits_are_exact_to_the_millisecond(
     signed_at: datetime, as_of: datetime, fresh: datetime, refused: datetime, expected: object
 ) -> None:
     status = replace(PROVEN, signed_at=signed_at, as_of=as_of)
@@ -162,34 +164,34 @@ def test_a_status_is_fresh_up_to_the_millisecond(
         ("signed later", replace(PROVEN, signed_at=PROVEN.signed_at + TICK)),
     ],
 )
-def test_the_newest_of_several_decides(case: str, newer: VerifiedStatus) -> None:
+def test_merging_status_files_selects_the_newest_in_either_order(case: str, newer: VerifiedStatus) -> None:
     assert merge_statuses([PROVEN, newer]) == merge_statuses([newer, PROVEN]) == newer, case
 
 
-def test_the_revocations_of_all_files_under_the_deciding_policy_count() -> None:
+def test_merging_status_files_under_one_policy_combines_their_revocations() -> None:
     recent = frozenset({replace(OUTCOMES[1], commit=FOREIGN)})
     earlier = replace(PROVEN, commits=(), heads=HEADS[:1], revocations=recent)
     assert merge_statuses([earlier, PROVEN]) == replace(PROVEN, revocations=PROVEN.revocations | recent)
 
 
 @pytest.mark.parametrize(("policy", "expected"), [(FIRST.policy, "log.fork"), (SECOND, OK)])
-def test_files_under_the_deciding_policy_are_of_one_list(policy: Policy, expected: str) -> None:
+def test_conflicting_outcomes_under_the_same_policy_are_a_split_view(policy: Policy, expected: str) -> None:
     forked = replace(PROVEN, heads=(*HEADS[:2], FOREIGN))
     assert answer(merge_statuses, [forked, replace(PROVEN, policy=policy, as_of=LATE)]) == expected
 
 
-def test_a_later_policy_makes_nobody_forget_a_revocation() -> None:
+def test_merging_keeps_revocations_from_a_status_file_with_an_older_policy() -> None:
     newer = replace(PROVEN, policy=SECOND, revocations=frozenset())
     assert PROVEN.revocations
     assert merge_statuses([PROVEN, newer]) == replace(newer, revocations=PROVEN.revocations)
 
 
-def test_a_longer_lineage_under_a_retired_root_is_a_fork() -> None:
+def test_a_longer_policy_history_under_a_retired_root_is_refused_as_a_conflict() -> None:
     true = replace(PROVEN, policy=policy_with(root=FOREIGN), roots=(FIRST.root.digest, FOREIGN))
     copied = replace(PROVEN, policy=policy_with(history=true.policy.lineage))
     assert answer(merge_statuses, [true, copied]) == "policy.fork"
 
 
-def test_statuses_of_two_lineages_are_a_fork() -> None:
+def test_status_files_with_conflicting_policy_histories_are_refused() -> None:
     stranger = replace(PROVEN, policy=policy_with(history=(FOREIGN,)))
     assert answer(merge_statuses, [PROVEN, stranger]) == "policy.fork"

@@ -57,7 +57,7 @@ def verdict(tally: Tally) -> str:
         ("a machine lifts", {**FOR_RITA, "lifts": names(FOREIGN)}, INVALID),
     ],
 )
-def test_a_machine_asks_for_a_person_and_only_persons_ask_for_exceptions(
+def test_a_machine_signer_must_request_on_behalf_of_a_person_and_cannot_waive_or_lift(
     case: str, asked: dict[str, Any], expected: str
 ) -> None:
     assert verdict(tally_of(ENOUGH, **asked)) == expected, case
@@ -79,7 +79,7 @@ def test_a_machine_asks_for_a_person_and_only_persons_ask_for_exceptions(
         ("a rejection by another key withdraws", "bob/phone rejects as nothing", {}, SHORT),
     ],
 )
-def test_a_rejection_cancels_vetoes_or_withdraws_before_or_after_the_approvals(
+def test_a_rejection_has_the_same_effect_before_or_after_the_approvals(
     case: str, decisions: str, asked: dict[str, Any], expected: str
 ) -> None:
     assert verdict(tally_of(f"{ENOUGH}, {decisions}", **asked)) == expected, case
@@ -110,7 +110,7 @@ def test_a_rejection_cancels_vetoes_or_withdraws_before_or_after_the_approvals(
         ("one person with two keys", "alice, alice/stick as engineering, carol, dan", {}, SHORT),
     ],
 )
-def test_an_approval_counts_once_in_a_role_that_is_named_held_and_checked(
+def test_an_approval_counts_once_in_a_role_that_the_signer_claims_holds_and_has_checks_for(
     case: str, decisions: str, asked: dict[str, Any], expected: str
 ) -> None:
     assert verdict(tally_of(decisions, **asked)) == expected, case
@@ -135,23 +135,23 @@ def test_an_approval_counts_once_in_a_role_that_is_named_held_and_checked(
         ("a page takes no check away", "alice, bob, carol, carol/phone unchecked, frank", FIRST.policy, OK),
     ],
 )
-def test_a_passkey_counts_only_beside_own_keys(
+def test_passkey_approvals_count_only_alongside_enough_approvals_by_other_key_types(
     case: str, decisions: str, policy: Policy, expected: str
 ) -> None:
     assert verdict(tally_of(decisions, policy)) == expected, case
 
 
-def test_a_waiver_does_not_open_a_role_with_checks_to_passkeys_alone() -> None:
+def test_a_waiver_does_not_let_passkeys_alone_fill_a_role_that_requires_checks() -> None:
     assert verdict(tally_of("alice, bob, carol/phone, frank", waivers=names("scan"))) == SHORT
 
 
-def test_a_signer_keeps_the_role_of_their_own_key_beside_that_of_their_passkey() -> None:
+def test_a_signer_who_approves_with_both_a_signing_key_and_a_passkey_can_fill_either_role() -> None:
     policy = policy_with(signers=FIRST.signers_with(signer("dan dan/phone", "security release")))
     assert verdict(tally_of("alice, bob, dan as security, dan/phone as release, frank", policy)) == OK
     assert tally_of("alice, bob, dan as security, dan/phone as release, carol", policy).by_passkey == {"dan"}
 
 
-def test_the_tally_says_who_has_their_seat_by_a_passkey() -> None:
+def test_the_tally_lists_the_signers_who_are_counted_through_a_passkey() -> None:
     assert tally_of("alice, bob/phone, erin/phone, carol, carol/phone as security").by_passkey == {"bob"}
 
 
@@ -168,7 +168,7 @@ def test_the_tally_says_who_has_their_seat_by_a_passkey() -> None:
         ("approved", ENOUGH, "alice bob|carol|dan", "||"),
     ],
 )
-def test_the_tally_says_who_sits_where_and_who_could_fill_one_more_seat(
+def test_the_tally_lists_counted_and_pending_approvers_for_each_role(
     case: str, decisions: str, sitting: str, awaited: str
 ) -> None:
     columns = zip(FOUR, sitting.split("|"), awaited.split("|"), strict=True)
@@ -184,24 +184,24 @@ def test_the_tally_says_who_sits_where_and_who_could_fill_one_more_seat(
     assert tally_of(decisions, ruled(*FOUR)).seats == expected, case
 
 
-def test_a_requester_is_awaited_only_where_they_count() -> None:
+def test_a_requester_is_a_pending_approver_only_if_the_rule_counts_their_approval() -> None:
     assert tally_of("", by="alice").seats[0].awaited == ("bob", "erin")
     assert tally_of("", by="alice", action="hold").seats[0].awaited == ("alice", "bob", "erin")
 
 
-def test_a_full_role_awaits_the_person_beside_whom_passkeys_would_count() -> None:
+def test_a_filled_role_still_awaits_approvers_who_would_make_passkey_approvals_count() -> None:
     policy = ruled(need("engineering"), need("security"), need("release"))
     tally = tally_of("alice, carol/phone, frank/phone", policy)
     assert (tally.seats[0].signers, tally.seats[0].awaited) == (("alice",), ("bob", "erin"))
 
 
-def test_who_has_only_a_passkey_is_not_awaited_for_a_break_glass() -> None:
+def test_a_signer_with_only_a_passkey_is_not_a_pending_break_glass_approver() -> None:
     policy = policy_with(signers=FIRST.signers_with(signer("bob/phone", "engineering")))
     assert tally_of("", policy, action="hold").seats[0].awaited == ("alice", "bob", "erin")
     assert tally_of("", policy, action="break-glass").seats[0].awaited == ("alice", "erin")
 
 
-def test_the_order_of_decisions_changes_nothing() -> None:
+def test_the_tally_does_not_depend_on_the_order_of_decisions() -> None:
     orders = permutations(["bob/phone", "dan", "carol", "erin rejects"])
     assert len({tally_of(", ".join(order)) for order in orders}) == 1
 
@@ -214,7 +214,9 @@ def test_the_order_of_decisions_changes_nothing() -> None:
         ("alice, carol", {"code": SHORT, "roles": ("engineering", "release")}),
     ],
 )
-def test_a_error_names_who_rejected_or_which_roles_are_short(decisions: str, expected: object) -> None:
+def test_a_quorum_error_names_who_rejected_or_which_roles_lack_approvals(
+    decisions: str, expected: object
+) -> None:
     assert error_of(check_approved, tally_of(decisions, **FOR_RITA)) == expected
 
 
@@ -228,7 +230,7 @@ def test_a_error_names_who_rejected_or_which_roles_are_short(decisions: str, exp
         ("carol/phone", f"{ENOUGH}, carol/phone rejects", VETOED),
     ],
 )
-def test_a_void_key_neither_asks_nor_approves_but_still_rejects(
+def test_a_revoked_key_cannot_request_or_approve_but_its_rejection_still_counts(
     void: str, decisions: str, expected: str
 ) -> None:
     assert verdict(count(ceremony_of(decisions), FIRST.policy, {key(void).id})) == expected
@@ -244,7 +246,7 @@ def test_a_void_key_neither_asks_nor_approves_but_still_rejects(
         ("the rule is gone", {"rules": ()}, INVALID),
     ],
 )
-def test_a_later_policy_counts_with_its_own_people_and_rules(
+def test_a_recount_under_a_later_policy_uses_that_policys_signers_and_rules(
     case: str, changes: dict[str, Any], expected: str
 ) -> None:
     assert verdict(count(ceremony_of(), policy_with(**changes))) == expected, case

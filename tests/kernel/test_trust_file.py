@@ -20,7 +20,7 @@ WRITTEN: Final = {
 }
 
 
-def test_a_trust_file_may_be_spelt_in_any_way() -> None:
+def test_a_trust_file_does_not_have_to_be_canonical_json() -> None:
     assert read_trust(json.dumps(WRITTEN, indent=2).encode() + b"\n") == TrustFile(
         organisation="acme",
         root=FOREIGN,
@@ -43,5 +43,5 @@ def test_a_trust_file_may_be_spelt_in_any_way() -> None:
         ({"_type": "https://quorumseal.dev/trust/v2"}, "format.unknown"),
     ],
 )
-def test_its_fields_are_as_strict_as_any(changes: dict[str, Any], expected: str) -> None:
+def test_trust_file_fields_are_validated_strictly(changes: dict[str, Any], expected: str) -> None:
     assert answer(read_trust, json.dumps({**WRITTEN, **changes}).encode()) == expected

@@ -70,14 +70,16 @@ def answer_to(witness_state: WitnessState, entry: Entry, at: datetime = EXPIRY) 
         ("signed by too few", adoption(FIRST.next("alice")), "root.quorum"),
     ],
 )
-def test_a_log_begins_with_a_policy_of_the_pinned_root(case: str, entry: Entry, expected: str) -> None:
+def test_a_log_must_begin_with_a_policy_under_the_pinned_root(case: str, entry: Entry, expected: str) -> None:
     assert answer(open_witness_state, entry, FIRST.root.digest, at=START) == expected, case
 
 
 @pytest.mark.parametrize(
     ("later", "expected"), [(-TICK, TIME), (0 * TICK, OK), (SKEW, OK), (SKEW + TICK, TIME)]
 )
-def test_an_entry_is_neither_before_the_last_nor_ahead_of_the_clock(later: timedelta, expected: str) -> None:
+def test_an_entry_dated_before_the_previous_one_or_ahead_of_the_clock_is_refused(
+    later: timedelta, expected: str
+) -> None:
     last = replace(NOTE, at=START + DAY)
     assert answer_to(ledger_after([last]), replace(last, at=last.at + later), last.at) == expected
 
@@ -91,7 +93,9 @@ def test_an_entry_is_neither_before_the_last_nor_ahead_of_the_clock(later: timed
         ("the head before", {"type": EntryType.STATUS, "body": {"head": HEADS[2]}}, "log.status"),
     ],
 )
-def test_notes_and_status_entries_name_the_present(case: str, changes: dict[str, Any], expected: str) -> None:
+def test_notes_and_status_entries_must_refer_to_the_current_policy_and_head(
+    case: str, changes: dict[str, Any], expected: str
+) -> None:
     assert (
         answer_to(heirs_ledger(), replace(NOTE, **{"policy": HEIR.policy.digest, **changes})) == expected
     ), case
@@ -130,18 +134,18 @@ def test_a_ceremony_opens_once_and_ends_once(
 
 
 @pytest.mark.parametrize("position", [0, 1, 5])
-def test_statements_and_commits_come_before_the_request_expires(position: int) -> None:
+def test_statements_and_commits_are_refused_after_the_request_timeout(position: int) -> None:
     witness_state = ledger_after(RELEASE[:position])
     assert answer_to(witness_state, replace(RELEASE[position], at=EXPIRY - TICK)) == OK
     assert answer_to(witness_state, replace(RELEASE[position], at=EXPIRY)) == CEREMONY
 
 
 @pytest.mark.parametrize(("at", "remembered"), [(EXPIRY - TICK, True), (EXPIRY, False)])
-def test_a_request_is_remembered_until_it_expires(at: datetime, remembered: bool) -> None:
+def test_a_witness_remembers_an_aborted_request_until_its_timeout(at: datetime, remembered: bool) -> None:
     assert (REQUEST.ceremony in ledger_after([REQUEST, ABORT, entries_of("", at=at)[0]]).opened) == remembered
 
 
-def test_ceremonies_run_side_by_side_and_each_commit_adds_one_outcome() -> None:
+def test_ceremonies_may_interleave_and_each_commit_adds_one_outcome() -> None:
     other, written = entries_of(version="2"), UncheckedLog(FIRST, START)
     entries = [written.append(entry) for pair in zip(other, RELEASE, strict=True) for entry in pair]
     witness_state = ledger_after(entries)
@@ -168,17 +172,17 @@ def test_ceremonies_run_side_by_side_and_each_commit_adds_one_outcome() -> None:
         ("under the next root", {"root": ROOT}, OK),
     ],
 )
-def test_a_new_policy_follows_the_last_and_its_outcomes(
+def test_a_new_policy_must_extend_the_previous_policy_and_its_outcomes(
     case: str, changes: dict[str, Any], expected: str
 ) -> None:
     assert answer_to(heirs_ledger(), adoption(HEIR.next(INITIAL_SIGNERS, **changes))) == expected, case
 
 
-def test_a_new_policy_of_the_same_log_inherits_nothing() -> None:
+def test_a_new_policy_for_the_same_log_cannot_inherit_outcomes() -> None:
     assert answer_to(heirs_ledger(), adoption(HEIR.next(INITIAL_SIGNERS), OLD, REVOKED)) == OUTCOMES
 
 
-def test_a_policy_entry_settles_the_outcomes_before_it() -> None:
+def test_a_policy_must_have_seen_all_outcomes_before_the_previous_policy_entry() -> None:
     second = HEIR.next(INITIAL_SIGNERS)
     witness_state = append(heirs_ledger(), adoption(second), at=START)
     assert (witness_state.policy, witness_state.opened, witness_state.head) == (second.policy, {}, HEADS[3])
@@ -186,7 +190,7 @@ def test_a_policy_entry_settles_the_outcomes_before_it() -> None:
     assert answer_to(witness_state, adoption(second.next(INITIAL_SIGNERS, seen=HEADS[3]))) == OK
 
 
-def test_a_new_root_moves_the_pin() -> None:
+def test_a_witness_refuses_the_old_root_after_a_new_one_is_adopted() -> None:
     second = FIRST.next(INITIAL_SIGNERS, root=ROOT)
     retired = FIRST.next(INITIAL_SIGNERS, history=second.policy.lineage)
     assert answer_to(ledger_after([adoption(second)]), adoption(retired)) == "root.not_pinned"

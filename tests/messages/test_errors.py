@@ -17,7 +17,7 @@ PACKAGE = Path(quorumseal.__file__).parent
 UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
 
 
-def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() -> None:
+def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() -> None:
     kernel = (
         PACKAGE / "kernel" / f"{name}.py"
         for name in ("witness_checks", "approval_checks", "ceremony", "tally", "root_chain")
@@ -38,7 +38,7 @@ def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() ->
     assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
 
 
-def test_each_next_command_exists() -> None:
+def test_every_command_that_an_error_message_suggests_exists() -> None:
     commands = [f"{row[3]} " for row in EXPLANATIONS if len(row) > 3]
     assert [
         command for command in commands if not command.startswith(tuple(f"{name} " for name in COMMANDS))
@@ -52,7 +52,9 @@ def test_each_next_command_exists() -> None:
         *((unsafe, "PRODUCT@VERSION") for unsafe in ("--yes", "a;b", "a\n", 7, ("a",))),
     ],
 )
-def test_a_command_holds_only_a_plain_word_of_a_coordinator(release: str, shown: str) -> None:
+def test_suggested_commands_replace_unsafe_coordinator_text_with_a_placeholder(
+    release: str, shown: str
+) -> None:
     option = home_option(["approve", "--home=my home"])
     explained = explain_to_member(QuorumsealError("decision.repeated", release=release), option)
     assert explained.command == f"quorumseal show {shown} --home 'my home'"

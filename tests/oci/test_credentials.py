@@ -19,7 +19,7 @@ def _write(directory: Path, **config: object) -> dict[str, str]:
     return {"DOCKER_CONFIG": str(directory)}
 
 
-def test_a_name_and_its_password_are_found_in_each_place(tmp_path: Path) -> None:
+def test_credentials_are_found_in_each_supported_auth_file(tmp_path: Path) -> None:
     alice = RegistryCredentials(user="alice", password="correct:horse")
     docker = _write(tmp_path, auths={f"https://{HOST}": ALICE, "https://index.docker.io/v1/": ALICE})
     assert (
@@ -37,7 +37,7 @@ def test_a_name_and_its_password_are_found_in_each_place(tmp_path: Path) -> None
     assert "correct" not in repr(alice)
 
 
-def test_an_identity_token_stands_for_both(tmp_path: Path) -> None:
+def test_an_identity_token_takes_precedence_over_user_name_and_password(tmp_path: Path) -> None:
     entry = {**ALICE, "identitytoken": "t0ken"}
     assert find_credentials(HOST, environment=_write(tmp_path, auths={HOST: entry})) == RegistryCredentials(
         token="t0ken"
@@ -51,7 +51,7 @@ def test_an_identity_token_stands_for_both(tmp_path: Path) -> None:
         ('{"Username": "<token>", "Secret": "s"}', RegistryCredentials(token="s")),
     ],
 )
-def test_a_credential_helper_is_asked(
+def test_credentials_are_read_from_the_configured_credential_helper(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, said: str, login: RegistryCredentials
 ) -> None:
     _helper(tmp_path, monkeypatch, f"[ \"$1 $(cat)\" = 'get {HOST}' ] || exit 1; echo '{said}'")
@@ -63,7 +63,9 @@ def test_a_credential_helper_is_asked(
     )
 
 
-def test_a_helper_that_does_not_answer_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_or_failing_credential_helper_is_named_in_the_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     environment = _write(tmp_path, credsStore="test")
     with refuses("image.login", match="docker-credential-test did not return credentials"):
         find_credentials(HOST, environment=environment)
@@ -84,6 +86,6 @@ def _helper(directory: Path, monkeypatch: pytest.MonkeyPatch, does: str) -> None
     "config",
     [{"credsStore": "../../bin/sh"}, {"auths": {HOST: 1}}, {"auths": {HOST: {"auth": "not base64"}}}],
 )
-def test_a_file_that_is_none_is_refused(tmp_path: Path, config: dict[str, object]) -> None:
+def test_a_malformed_auth_file_is_refused(tmp_path: Path, config: dict[str, object]) -> None:
     with refuses("image.login", match="is unreadable or malformed"):
         find_credentials(HOST, environment=_write(tmp_path, **config))

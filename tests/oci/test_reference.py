@@ -21,7 +21,9 @@ DIGEST = "sha256:" + "a" * 64
         (f"127.0.0.1:5000/widget:1.0@{DIGEST}", "127.0.0.1:5000", "widget", DIGEST),
     ],
 )
-def test_a_name_is_read_as_docker_reads_it(text: str, host: str, repository: str, wanted: str) -> None:
+def test_image_references_are_parsed_with_dockers_defaults(
+    text: str, host: str, repository: str, wanted: str
+) -> None:
     found = read_reference(text)
     assert (found.host, found.repository, found.tag_or_digest) == (host, repository, wanted)
     assert read_reference(str(found)) == found

@@ -39,7 +39,7 @@ def registry(request: pytest.FixtureRequest) -> Iterator[FakeRegistry]:
         yield registry
 
 
-def test_everything_that_is_attached_is_found_by_its_kind(registry: FakeRegistry) -> None:
+def test_attachments_are_fetched_by_image_and_artifact_type(registry: FakeRegistry) -> None:
     repository = registry.repository()
     for data in (b"one", b"two"):
         push_attachment(repository, IMAGE, KIND, data, annotations={"a": "b"})
@@ -48,7 +48,7 @@ def test_everything_that_is_attached_is_found_by_its_kind(registry: FakeRegistry
     assert list(fetch_attachments(repository, small_image().manifests[0].digest, KIND)) == []
 
 
-def test_the_same_once_more_changes_nothing(registry: FakeRegistry) -> None:
+def test_pushing_an_attachment_or_signature_is_idempotent(registry: FakeRegistry) -> None:
     kept = []
     for _ in range(2):
         push_attachment(registry.repository(), IMAGE, KIND, b"one")
@@ -57,7 +57,7 @@ def test_the_same_once_more_changes_nothing(registry: FakeRegistry) -> None:
     assert kept[0] == kept[1]
 
 
-def test_a_signature_leaves_those_that_others_made(registry: FakeRegistry) -> None:
+def test_adding_a_signature_keeps_the_existing_signatures(registry: FakeRegistry) -> None:
     made = [(b"payload", "s"), (b"payload", "by another key"), (b"another payload", "s")]
     for payload, signature in made:
         add_signature(registry.repository(), IMAGE, KIND, payload, {"signature": signature})
@@ -68,7 +68,9 @@ def test_a_signature_leaves_those_that_others_made(registry: FakeRegistry) -> No
     assert config["rootfs"]["diff_ids"] == [digest for digest, _ in kept]
 
 
-def test_only_what_has_the_annotations_is_removed(registry: FakeRegistry) -> None:
+def test_only_attachments_and_signatures_with_matching_annotations_are_removed(
+    registry: FakeRegistry,
+) -> None:
     repository, mine, other = registry.repository(), {"of": "one"}, {"of": "another"}
     for data, said in ((b"one", mine), (b"two", other)):
         push_attachment(repository, IMAGE, KIND, data, annotations=said)
@@ -81,7 +83,7 @@ def test_only_what_has_the_annotations_is_removed(registry: FakeRegistry) -> Non
         assert [layer["annotations"] for layer in layers] == [other]
 
 
-def test_nothing_malformed_keeps_an_attachment_from_being_removed(registry: FakeRegistry) -> None:
+def test_a_malformed_referrers_list_does_not_prevent_removing_an_attachment(registry: FakeRegistry) -> None:
     """Other tools may accept a list that Quorumseal rejects, and would still find the attachment in it."""
     repository = registry.repository()
     push_attachment(repository, IMAGE, KIND, b"one", annotations={"of": "one"})
@@ -102,7 +104,7 @@ def _readable(found: Iterator[bytes]) -> Iterator[bytes]:
         yield from found
 
 
-def test_a_registry_that_forgets_is_found_out(registry: FakeRegistry) -> None:
+def test_a_push_fails_if_the_registry_does_not_list_the_attachment_afterward(registry: FakeRegistry) -> None:
     nothing = Reply(body=b'{"manifests": []}', headers={"Content-Type": INDEX})
     place = LIST if registry.lists_referrers else f"GET /v2/widget/manifests/{TAG}"
     registry.lies[place] = nothing
@@ -117,7 +119,7 @@ def _attached_one(registry: FakeRegistry) -> str:
     return next(digest for digest, said in kept.items() if said.get("artifactType") == KIND)
 
 
-def test_of_too_many_attachments_the_first_are_read_and_the_others_counted(
+def test_attachments_are_read_up_to_the_limit_and_the_excess_is_an_error(
     registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(referrers, "MAX_ATTACHMENTS", 5)
@@ -195,7 +197,7 @@ def test_no_long_annotation_of_one_attachment_hides_the_others() -> None:
     ],
     ids=["no lists", "a layer without digest", "an entry without digest", "a full layer", "a full entry"],
 )
-def test_nothing_that_was_put_under_a_tag_keeps_out_what_is_published(there: dict[str, object]) -> None:
+def test_publishing_succeeds_over_malformed_content_at_the_fallback_tags(there: dict[str, object]) -> None:
     with small_registry() as registry:
         registry.lists_referrers = False
         small_image().place(registry, "1.0")
@@ -215,7 +217,7 @@ def _publish_over(registry: FakeRegistry, there: dict[str, object]) -> None:
     assert len(signed.data) <= MAX_MANIFEST_BYTES
 
 
-def test_a_number_that_json_cannot_write_back_keeps_no_signature_from_being_removed(
+def test_an_overflowing_json_number_does_not_prevent_removing_a_signature(
     registry: FakeRegistry,
 ) -> None:
     layers = [{"digest": IMAGE, "annotations": {"ours": "a"}}, {"digest": IMAGE, "more": 0.5}]
@@ -226,7 +228,7 @@ def test_a_number_that_json_cannot_write_back_keeps_no_signature_from_being_remo
 
 
 @pytest.mark.parametrize("listed", [b"{}", b'{"manifests": [1]}', b'{"manifests": {}}', b"[]"])
-def test_a_list_that_is_none_is_refused(registry: FakeRegistry, listed: bytes) -> None:
+def test_a_malformed_referrers_list_is_refused(registry: FakeRegistry, listed: bytes) -> None:
     place = LIST if registry.lists_referrers else f"GET /v2/widget/manifests/{TAG}"
     registry.lies[place] = Reply(body=listed, headers={"Content-Type": INDEX})
     with refuses("image.malformed"):
@@ -241,7 +243,7 @@ def test_an_attachment_of_another_kind_than_listed_is_skipped(registry: FakeRegi
     assert list(fetch_attachments(registry.repository(), IMAGE, KIND)) == []
 
 
-def test_a_list_in_pages_is_read_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_paginated_referrers_list_is_followed_up_to_its_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(registries, "MAX_LIST_BYTES", 1 << 20)
     monkeypatch.setattr(registries, "_MAX_PAGES", 5)
     with small_registry() as registry:

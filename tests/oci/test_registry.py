@@ -58,7 +58,7 @@ def test_pushed_manifests_and_blobs_can_be_fetched(registry: FakeRegistry) -> No
         repository.fetch_blob(digest_of(b"nothing"))
 
 
-def test_other_bytes_than_those_of_a_digest_are_refused(registry: FakeRegistry) -> None:
+def test_a_blob_or_manifest_that_does_not_match_its_digest_is_refused(registry: FakeRegistry) -> None:
     digest = small_image().digest
     registry.lies[BLOB] = Reply(body=b"other bytes")
     registry.lies[f"GET /v2/widget/manifests/{digest}"] = Reply(body=b"{}", headers={"Content-Type": INDEX})
@@ -68,7 +68,9 @@ def test_other_bytes_than_those_of_a_digest_are_refused(registry: FakeRegistry) 
         registry.repository().fetch_manifest(digest)
 
 
-def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: FakeRegistry) -> None:
+def test_a_manifests_digest_is_computed_and_not_taken_from_the_response_header(
+    registry: FakeRegistry,
+) -> None:
     index = small_image().index
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(
         body=index.data, headers={"Content-Type": INDEX, "Docker-Content-Digest": digest_of(b"another image")}
@@ -76,13 +78,13 @@ def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: Fa
     assert registry.repository().fetch_manifest("1.0").digest == digest_of(index.data)
 
 
-def test_an_endless_answer_is_cut_off(registry: FakeRegistry) -> None:
+def test_an_endless_response_is_cut_off_at_the_size_limit(registry: FakeRegistry) -> None:
     registry.lies[BLOB] = Reply(endless=True)
     with refuses("image.unreachable", match=f"more than {MAX_MANIFEST_BYTES:,} bytes"):
         registry.repository().fetch_blob(digest_of(DATA))
 
 
-def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: FakeRegistry) -> None:
+def test_a_registry_that_is_down_slow_or_failing_is_reported_as_unreachable(registry: FakeRegistry) -> None:
     with refuses("image.unreachable", match="the request to .* failed"):
         Repository(read_reference("127.0.0.1:9/widget"), allowlist=None, seconds=1).fetch_manifest("1.0")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(pause_seconds=5)
@@ -93,7 +95,7 @@ def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: FakeRegis
         registry.repository().fetch_manifest("1.0")
 
 
-def test_a_redirect_is_followed_and_the_credentials_stay_behind(
+def test_a_redirect_is_followed_without_forwarding_credentials(
     registry: FakeRegistry, elsewhere: FakeRegistry
 ) -> None:
     registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
@@ -127,13 +129,15 @@ def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
         ("http://user@files.example/x", "returned an invalid URL"),
     ],
 )
-def test_a_redirect_to_nowhere_is_refused(registry: FakeRegistry, place: str, said: str) -> None:
+def test_a_redirect_loop_or_invalid_redirect_url_is_refused(
+    registry: FakeRegistry, place: str, said: str
+) -> None:
     registry.lies[BLOB] = Reply(302, headers={"Location": place})
     with refuses("image.unreachable", match=said):
         registry.repository().fetch_blob(digest_of(DATA))
 
 
-def test_a_name_that_means_this_machine_is_no_registry(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_registry_name_that_resolves_to_loopback_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     here = (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", 443))
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [here])
     with refuses("image.unreachable", match="resolves to 127.0.0.1"):
@@ -144,7 +148,7 @@ def test_a_name_that_means_this_machine_is_no_registry(monkeypatch: pytest.Monke
     ("place", "said"),
     [("http://files.example/x", "without https"), ("https://169.254.169.254/latest/meta-data", "link-local")],
 )
-def test_a_registry_on_this_machine_leads_only_where_others_may(
+def test_a_local_registry_cannot_redirect_to_plain_http_or_link_local_addresses(
     registry: FakeRegistry, place: str, said: str
 ) -> None:
     """A requester can name ``localhost``, which each reviewer's computer would then contact."""
@@ -153,7 +157,9 @@ def test_a_registry_on_this_machine_leads_only_where_others_may(
         registry.repository().fetch_blob(digest_of(DATA))
 
 
-def test_only_the_registry_gets_the_name_and_password(registry: FakeRegistry) -> None:
+def test_basic_credentials_are_sent_only_after_a_challenge_and_wrong_ones_are_reported(
+    registry: FakeRegistry,
+) -> None:
     registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
     assert _logged_in(registry).fetch_manifest("1.0").digest == small_image().digest
     assert [authorization for _, authorization in registry.heard] == ["", BASIC]
@@ -163,7 +169,7 @@ def test_only_the_registry_gets_the_name_and_password(registry: FakeRegistry) ->
 
 
 @pytest.mark.parametrize("name", ["token", "access_token"])
-def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: FakeRegistry, name: str) -> None:
+def test_a_bearer_token_is_requested_with_both_pull_and_push_scope(registry: FakeRegistry, name: str) -> None:
     challenge = f'Bearer realm="http://{registry.host}/token",service="acme",scope="repository:widget:pull"'
     registry.wants, registry.challenge = "Bearer t0ken", challenge
     registry.lies["GET /token"] = Reply(body=json.dumps({name: "t0ken"}).encode())
@@ -174,7 +180,7 @@ def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: FakeRegi
     assert asked == [(scope, BASIC), (scope, "")]
 
 
-def test_an_identity_token_is_exchanged_and_never_in_an_address(registry: FakeRegistry) -> None:
+def test_an_identity_token_is_exchanged_by_post_and_never_appears_in_a_url(registry: FakeRegistry) -> None:
     registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
     registry.lies["POST /token"] = Reply(body=b'{"access_token": "t0ken"}')
     _logged_in(registry, RegistryCredentials(token="identity")).fetch_manifest("1.0")
@@ -192,19 +198,19 @@ def test_a_malformed_token_is_refused(registry: FakeRegistry, answer: Reply) -> 
         _logged_in(registry).fetch_manifest("1.0")
 
 
-def test_an_unknown_challenge_is_a_error(registry: FakeRegistry) -> None:
+def test_an_unknown_authentication_challenge_is_a_login_error(registry: FakeRegistry) -> None:
     registry.wants, registry.challenge = "Negotiate x", "Negotiate"
     with refuses("image.login"):
         _logged_in(registry).fetch_manifest("1.0")
 
 
 @pytest.mark.parametrize("data", [b"", b"[]", b'{"a":1,"a":2}', b"[" * 100_000, b"\xff"])
-def test_a_manifest_that_is_no_object_or_repeats_a_name_is_refused(data: bytes) -> None:
+def test_a_manifest_that_is_not_a_json_object_or_has_duplicate_keys_is_refused(data: bytes) -> None:
     with refuses("image.malformed"):
         FetchedManifest(data=data, media_type=INDEX).read()
 
 
-def test_bytes_that_pass_for_an_image_and_for_a_list_of_images_are_refused() -> None:
+def test_a_manifest_that_could_be_read_as_an_image_or_an_index_is_refused() -> None:
     """The media type is in a header, so a registry could report different types to reviewers and users."""
     for said in (
         b'{"manifests": [], "layers": []}',

@@ -22,7 +22,7 @@ def allow_registry(people: CliOrg, registry: FakeRegistry) -> None:
         home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}",)))
 
 
-def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
+def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_command(
     people: CliOrg, registry: FakeRegistry
 ) -> None:
     made, address = small_image(), f"{registry.host}/widget:1.0"
@@ -44,7 +44,7 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     assert "User: 0 (was 1000)" in people.run("alice", "review widget@1.1").text
 
 
-def test_no_option_approves_another_image_than_the_registry_has(
+def test_an_image_that_differs_from_the_registrys_cannot_be_approved_with_any_option(
     people: CliOrg, registry: FakeRegistry
 ) -> None:
     small_image().place(registry, "good")
@@ -74,7 +74,9 @@ def test_no_option_approves_another_image_than_the_registry_has(
     assert not registry.heard
 
 
-def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registry: FakeRegistry) -> None:
+def test_an_image_that_cannot_be_fetched_for_review_is_a_warning(
+    people: CliOrg, registry: FakeRegistry
+) -> None:
     small_image().place(registry, "1.0")
     people.run("rita", f"request widget@1.0 widget.tar.gz --image {registry.host}/widget:1.0 --yes")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
@@ -83,7 +85,9 @@ def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registr
     assert "accepting 1 warning" in people.paste("alice", refused).text
 
 
-def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: CliOrg, registry: FakeRegistry) -> None:
+def test_requesting_an_unknown_malformed_or_duplicate_image_is_refused(
+    people: CliOrg, registry: FakeRegistry
+) -> None:
     small_image().place(registry, "1.0")
     start, image = "request widget@1.0 --yes --image", f"{registry.host}/widget"
     assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
@@ -100,7 +104,9 @@ def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registr
     assert (described.trouble.code, registry.heard) == ("image.not_allowed", [])
 
 
-def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: FakeRegistry) -> None:
+def test_the_child_process_distinguishes_images_with_the_same_path_on_two_registries(
+    registry: FakeRegistry,
+) -> None:
     with small_registry() as second:
         made = small_image(platforms=["linux/amd64"])
         for target in (registry, second):

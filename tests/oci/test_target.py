@@ -302,7 +302,7 @@ def test_nothing_is_delivered_without_the_listed_keys_signatures_of_this_release
     assert (publisher.run("1.0", "--withdraw"), publisher.attached(request)) == (0, (0, 0, 0, 0))
 
 
-def test_the_key_signs_the_destination_and_the_coordinator_adds_nothing_to_its_signatures(
+def test_signatures_name_the_destination_and_ignore_payloads_that_the_coordinator_injects(
     publisher: Publisher,
 ) -> None:
     publisher.site.change_policy(release_keys=listing())

@@ -33,7 +33,9 @@ def verify(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> Verify:
     return run
 
 
-def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, verify: Verify) -> None:
+def test_an_image_verifies_only_under_its_approved_name_product_and_version(
+    site: ImageHarness, verify: Verify
+) -> None:
     widget = site.push("1.0.3")
     site.commit("1.0.3", (*widget, *site.push("1.0.3", "tools", "tools"), *site.push("7", "base", "base")))
     site.push("evil")
@@ -60,7 +62,9 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, ver
     assert {line: verify(line) for line in expected} == expected
 
 
-def test_no_old_image_passes_under_a_tag_with_another_number(site: ImageHarness, verify: Verify) -> None:
+def test_an_approved_image_is_refused_under_a_tag_for_another_version(
+    site: ImageHarness, verify: Verify
+) -> None:
     site.commit("r27", site.push("r27"))
     site.attach_bundles()
     expected = {"vr27": "r27", **dict.fromkeys(["s27", "r28", "V28", "build-28"], "artifact.renamed")}
@@ -69,7 +73,9 @@ def test_no_old_image_passes_under_a_tag_with_another_number(site: ImageHarness,
     assert {tag: verify(f"widget:{tag}") for tag in expected} == expected
 
 
-def test_no_mirror_exchanges_two_images_that_share_a_last_name(site: ImageHarness, verify: Verify) -> None:
+def test_a_mirror_cannot_swap_two_images_whose_paths_end_in_the_same_name(
+    site: ImageHarness, verify: Verify
+) -> None:
     site.commit("1.0", (*site.push("1.0", "debug", "debug/api"), *site.push("1.0", "plain", "shop/api")))
     expected = {
         "mirror/debug/api": "1.0",
@@ -87,7 +93,7 @@ def test_a_manifest_that_was_approved_as_a_file_never_passes_as_an_image(
     assert verify("widget:1.0 --bundle widget@1.0.quorumseal.json --renamed") == "artifact.other"
 
 
-def test_a_revocation_reaches_an_image_by_its_version_and_by_a_platform(
+def test_a_revocation_applies_to_an_image_by_version_or_by_a_shared_platform_digest(
     site: ImageHarness, verify: Verify
 ) -> None:
     first, second = site.push("1.0"), site.push("1.1")
@@ -100,7 +106,7 @@ def test_a_revocation_reaches_an_image_by_its_version_and_by_a_platform(
     assert [verify(f"widget:{tag} --status status.json") for tag in ("1.0", "1.1")] == ["release.revoked"] * 2
 
 
-def test_no_rubbish_hides_a_bundle_and_no_slow_registry_holds_a_verifier(
+def test_a_junk_attachment_does_not_hide_a_bundle_and_a_slow_registry_times_out(
     site: ImageHarness, verify: Verify, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     image = site.push("1.0")
@@ -115,7 +121,9 @@ def test_no_rubbish_hides_a_bundle_and_no_slow_registry_holds_a_verifier(
     assert verify("widget:1.0") == "image.unreachable"
 
 
-def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verify_manifest_checks_each_listed_container_image(
+    site: ImageHarness, capsys: pytest.CaptureFixture[str]
+) -> None:
     site.commit("1.0", site.push("1.0"))
     site.push("1.1")
     site.attach_bundles()

@@ -48,7 +48,7 @@ def founded(file: str) -> tuple[Root, Policy]:
         ),
     ],
 )
-def test_a_team_gets_rules_that_work_whoever_asks(
+def test_default_quorums_can_be_met_for_each_team_whoever_the_requester_is(
     roles: str, release: str, requester_counts: bool, revoke: str, break_glass: str, root: int
 ) -> None:
     first, policy = founded(suggested(roles))
@@ -58,16 +58,16 @@ def test_a_team_gets_rules_that_work_whoever_asks(
     assert not any("too few" in text.lower() for text in notice_texts(find_warnings(first, policy, at=START)))
 
 
-def test_one_person_is_told_that_it_takes_two() -> None:
+def test_a_policy_with_only_one_person_is_refused() -> None:
     assert "needs at least two people" in error_of(lambda: read_initial_signers(suggested("a+b")))
 
 
-def test_no_name_writes_into_the_file() -> None:
+def test_a_signer_name_cannot_inject_toml_into_the_suggested_policy_file() -> None:
     with pytest.raises(FormatError):
         suggest_policy_file("acme", ["widget"], {"a = []\n[x]": {"a"}})
 
 
-def test_two_people_are_told_what_a_lost_key_costs_and_that_break_glass_saves_nobody() -> None:
+def test_a_team_of_two_is_warned_about_lost_keys_and_that_break_glass_needs_both() -> None:
     root, policy = founded(suggested("a b"))
     assert (
         lost_key_text(root)
@@ -86,7 +86,7 @@ def test_two_people_are_told_what_a_lost_key_costs_and_that_break_glass_saves_no
     ]
 
 
-def test_a_sound_policy_gets_no_advice() -> None:
+def test_a_sound_policy_has_no_warnings() -> None:
     root, policy = founded(FILE)
     assert find_warnings(root, policy, at=START) == []
     assert lost_key_text(root) == (
@@ -126,12 +126,12 @@ ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
         ("\norg", "expires = 2027-03-01\norg", "Nothing can be released from 1 Mar 2027 on"),
     ],
 )
-def test_advice_names_what_a_policy_is_short_of(old: str, new: str, says: str) -> None:
+def test_each_policy_weakness_produces_its_warning(old: str, new: str, says: str) -> None:
     warnings = find_warnings(*founded(FILE.replace(old, new)), at=START + DAY)
     assert any(says in text for text in notice_texts(warnings))
 
 
-def test_a_policy_is_described_whole() -> None:
+def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
     config = read_policy_config(FILE)
     root, policy = preview_first_policy(
         replace(config, settings=replace(config.settings, drill=True)), at=START
@@ -175,7 +175,7 @@ def test_a_policy_is_described_whole() -> None:
     ]
 
 
-def test_nobody_hides_at_the_end_of_a_long_list() -> None:
+def test_the_policy_summary_does_not_truncate_long_lists_of_people() -> None:
     everyone = json.dumps([f"p{number}" for number in range(30)])
     file = suggested("a " * 30).replace("[root]\n", f"[root]\nmembers = {everyone}\n")
     lines = dict(describe_policy(*founded(file)))

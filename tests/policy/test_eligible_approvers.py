@@ -10,7 +10,7 @@ from tests.harness.documents import need
 from tests.policy.harness import first_proposal
 
 
-def test_exactly_those_are_indispensable_without_whom_a_seat_stays_empty() -> None:
+def test_an_approver_is_indispensable_exactly_if_no_quorum_is_possible_without_them() -> None:
     rule = replace(first_proposal().policy.rules[0], quorum=(need("a", 1), need("b", 2), need("c", 1)))
     for team in combinations_with_replacement(["a", "b", "c", "ab", "bc", "ac", "abc"], 5):
         signers = [

@@ -44,13 +44,13 @@ def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
     assert "Cannot unblock dan" in error_of(lambda: org.wish(unblock=names("dan")))
 
 
-def test_a_founder_refuses_a_founding_without_a_root() -> None:
+def test_an_initial_signer_refuses_a_first_policy_without_a_root() -> None:
     proposal = replace(first_proposal(), root_payload=None)
     error = error_of(lambda: check_first_policy(proposal, "acme", "alice", ALICES_KEYS, at=START))
     assert "does not create acme" in error
 
 
-def test_a_founder_refuses_a_founding_in_which_a_signing_key_is_also_an_agent_key() -> None:
+def test_an_initial_signer_refuses_a_first_policy_that_uses_a_signing_key_as_an_agent_key() -> None:
     honest = first_proposal()
     assert honest.root is not None
     keyring = keyring_of(honest.policy)
@@ -77,7 +77,9 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
         ),
     ],
 )
-def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: str, says: str) -> None:
+def test_previewing_the_first_policy_refuses_a_file_with_an_unknown_name(
+    old: str, new: str, says: str
+) -> None:
     config = read_policy_config(FILE.replace(old, new))
     assert says in error_of(lambda: preview_first_policy(config, at=START))
 

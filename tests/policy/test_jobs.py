@@ -31,7 +31,7 @@ def differences(old: str, new: str) -> list[tuple[str, str, bool]]:
     return [(change.about, change_text(change), change.weakens) for change in found]
 
 
-def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
+def test_ci_jobs_and_accounts_survive_a_policy_file_round_trip() -> None:
     more = WITH + 'pat = "7"\n[accounts."git.acme.example:8443"]\nrita = "7"\n'
     config = read_policy_config(
         more.replace("widget", "widget.js").replace("jobs.widget.js", 'jobs."widget.js"')
@@ -40,13 +40,13 @@ def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
     assert len(config.settings.accounts or ()) == 3
 
 
-def test_founders_read_the_job_and_the_accounts() -> None:
+def test_the_first_policy_summary_shows_ci_jobs_and_accounts() -> None:
     first = first_proposal(WITH)
     assert first.root is not None
     assert {("CI job", JOB), ("CI account", ACCOUNT)} <= {*describe_policy(first.root, first.policy)}
 
 
-def test_a_new_job_or_account_weakens() -> None:
+def test_adding_a_ci_job_or_account_is_marked_as_weakening() -> None:
     assert differences(WITHOUT, WITH) == [
         ("job", f"Add a trusted CI job: {JOB}", True),
         ("account", f"Add a trusted CI account: {ACCOUNT}", True),
@@ -67,17 +67,17 @@ def test_a_new_job_or_account_weakens() -> None:
         ("583231", "666"),
     ],
 )
-def test_no_field_of_a_job_or_account_changes_unsaid(was: str, now: str) -> None:
+def test_a_change_to_any_field_of_a_ci_job_or_account_appears_in_the_diff(was: str, now: str) -> None:
     gone, new = differences(WITH, WITH.replace(was, now))
     assert (gone[1].startswith("Remove a trusted CI "), gone[2], new[2]) == (True, False, True)
 
 
-def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
+def test_removing_a_machine_signers_last_ci_job_is_marked_as_weakening() -> None:
     said = "ci", "Stop requiring a CI token for ci, although the coordinator has its key.", True
     assert differences(WITH, WITHOUT)[-1] == said
 
 
-def test_whoever_leaves_takes_their_account_along() -> None:
+def test_removing_a_signer_also_removes_their_ci_account() -> None:
     org = OrgFromPolicyFile(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
     org.grant(remove=names("rita"))
     assert (org.settings.accounts, org.settings.job_machines) == (None, names("ci"))
@@ -109,12 +109,14 @@ def test_whoever_leaves_takes_their_account_along() -> None:
         ('provider = "github"', "", "provider"),
     ],
 )
-def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:
+def test_ambiguous_job_settings_or_a_job_signer_that_can_do_more_than_request_are_refused(
+    was: str, now: str, why: str
+) -> None:
     assert was in WITH
     assert why in error_of(lambda: first_proposal(WITH.replace(was, now)))
 
 
-def test_a_jobs_machine_holds_no_share_of_a_release_key() -> None:
+def test_a_jobs_machine_signer_cannot_hold_a_release_key_share() -> None:
     policy = first_proposal(WITH).policy
     check_share_threshold(names("alice carol"), 2, policy)
     assert "ci cannot hold a key share" in error_of(

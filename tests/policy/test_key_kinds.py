@@ -85,7 +85,7 @@ def test_one_warning_names_the_quorums_that_classical_keys_can_fill(classical: s
         ("alice carol", "a break-glass release of gadget, or a policy change, so"),
     ],
 )
-def test_quorums_without_a_touch_are_named_with_what_a_touch_does_not_prove(
+def test_the_summary_lists_quorums_that_need_no_hardware_touch_and_the_limits_of_that_check(
     key_files: str, says: str
 ) -> None:
     summary, limits = notice_texts(describe_touch(*first_policy("/stick", except_for=key_files)))

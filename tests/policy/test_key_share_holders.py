@@ -65,7 +65,7 @@ def sharing() -> tuple[OrgFromPolicyFile, KeyShareHolders]:
     return org, holders
 
 
-def test_a_key_is_in_shares_only_if_the_agents_of_all_its_holders_signed_that() -> None:
+def test_a_threshold_key_is_accepted_only_if_every_holders_agent_confirmed_its_generation() -> None:
     org = OrgFromPolicyFile()
     honest = made_by(org)
     assert "they generated the key together" in review_text(reviewed(org, holders=honest))
@@ -84,7 +84,7 @@ def test_a_key_is_in_shares_only_if_the_agents_of_all_its_holders_signed_that() 
     assert "could have this whole" in error_of(lambda: checked(org, new_laptop, holders=honest))
 
 
-def test_a_key_that_was_on_a_machine_cannot_be_said_to_be_in_shares() -> None:
+def test_an_existing_single_release_key_cannot_be_relabeled_as_a_threshold_key() -> None:
     org = OrgFromPolicyFile()
     org.adopt(org.signed(checked(org)))
     claimed = replace(
@@ -93,7 +93,7 @@ def test_a_key_that_was_on_a_machine_cannot_be_said_to_be_in_shares() -> None:
     assert "could have this whole" in error_of(lambda: checked(org, holders=claimed))
 
 
-def test_holders_of_one_role_cannot_be_enough() -> None:
+def test_key_share_holders_from_one_role_must_not_reach_the_threshold() -> None:
     org = OrgFromPolicyFile()
     holders = made_by(org, "alice bob carol")
     assert "The 2 holders in the engineering role could sign" in error_of(
@@ -101,7 +101,7 @@ def test_holders_of_one_role_cannot_be_enough() -> None:
     )
 
 
-def test_people_hear_how_few_could_sign() -> None:
+def test_the_review_warns_if_fewer_holders_could_sign_than_a_release_requires() -> None:
     org = OrgFromPolicyFile(FILE.replace("engineering = 1", "engineering = 2", 1))
     review = reviewed(org, holders=replace(made_by(org), one_administrator=names("alice rita")))
     assert "the computers of alice and rita could sign with the release key alone" in review_text(review)
@@ -118,7 +118,9 @@ def test_people_hear_how_few_could_sign() -> None:
         ("alice carol rita", 3, "rita", "the release key could no longer sign"),
     ],
 )
-def test_people_hear_what_other_holders_mean(holding: str, needed: int, remove: str, said: str) -> None:
+def test_the_review_explains_the_effect_of_changing_key_share_holders(
+    holding: str, needed: int, remove: str, said: str
+) -> None:
     org, holders = sharing()
     changed = replace(holders, names=names(holding), needed=needed)
     assert said in review_text(reviewed(org, holders=changed, remove=names(remove)))
@@ -130,7 +132,7 @@ def test_a_holders_new_agent_weakens_the_policy() -> None:
     assert [change.weakens for change in differences if change.about == "holders"] == [True]
 
 
-def test_holders_stay_with_their_key_and_go_with_it() -> None:
+def test_key_share_holders_survive_a_policy_renewal_and_are_removed_with_their_key() -> None:
     org, holders = sharing()
     org.grant(renew=True)
     assert org.settings.holders == holders
@@ -148,7 +150,7 @@ def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_ho
     assert "cannot read an earlier policy" in warnings
 
 
-def test_holders_who_all_use_the_approval_page_cannot_be_enough() -> None:
+def test_key_share_holders_who_all_have_passkeys_must_not_reach_the_threshold() -> None:
     policy = OrgFromPolicyFile().state.policy
     signers = tuple(
         replace(signer, keys=(*signer.keys, key(f"{signer.name}/phone"))) if signer.name != "ci" else signer

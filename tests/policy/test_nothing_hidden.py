@@ -88,7 +88,7 @@ def mutated(proposal: Proposal) -> Iterator[tuple[str, Proposal]]:
                 yield path, with_policy(replace(proposal, root_payload=payload), root=digest_of(payload))
 
 
-def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
+def test_initial_signers_see_every_first_policy_field_except_the_log_key_and_origin() -> None:
     def screen(proposal: Proposal) -> object:
         roots = [
             check_first_policy(proposal, "acme", name, (key(name), key(f"{name}/witness")), at=START)
@@ -104,7 +104,7 @@ def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
     assert {"policy.notes.drill", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
 
 
-def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
+def test_every_changed_policy_field_is_either_displayed_or_refused() -> None:
     org = OrgFromPolicyFile()
     org.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
     org.grant(revoke=names("dan"))

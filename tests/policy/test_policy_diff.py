@@ -29,7 +29,7 @@ def lines(old: Policy, new: Policy, root: Root = ROOT) -> list[str]:
     ]
 
 
-def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
+def test_an_equivalent_later_policy_has_an_empty_diff() -> None:
     assert lines(POLICY, replace(POLICY, history=POLICY.lineage, rules=POLICY.rules[::-1])) == []
 
 
@@ -58,7 +58,9 @@ def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
         ("demo = true\norg", "\norg", False),
     ],
 )
-def test_what_lets_more_pass_is_marked(strict: str, lax: str, is_back_weaker: bool) -> None:
+def test_a_change_that_relaxes_a_control_is_marked_as_weakening(
+    strict: str, lax: str, is_back_weaker: bool
+) -> None:
     other = first_proposal(FILE.replace(lax, strict))
     assert other.root is not None
     assert any(change.weakens for change in compare_policies(other.root, other.policy, ROOT, POLICY))
@@ -67,7 +69,7 @@ def test_what_lets_more_pass_is_marked(strict: str, lax: str, is_back_weaker: bo
     assert any(change.weakens for change in back) == is_back_weaker
 
 
-def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
+def test_the_diff_shows_added_changed_and_removed_rules_for_each_product() -> None:
     release, revoke, emergency = POLICY.rules
     moved = (
         replace(release, products=names("widget")),
@@ -83,7 +85,7 @@ def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
     ]
 
 
-def test_people_and_keys_that_come_and_go_are_named() -> None:
+def test_the_diff_lists_added_and_removed_people_and_keys() -> None:
     others = [listed for listed in POLICY.signers if listed.name not in ("dan", "rita")]
     new = replace(
         POLICY,
@@ -133,12 +135,14 @@ SEAL = ReleaseKey(key=key("seal"), products=names("widget"))
         ),
     ],
 )
-def test_what_no_file_says_is_said_too(old: dict[str, Any], new: dict[str, Any], begins: str) -> None:
+def test_the_diff_shows_changes_to_revoked_keys_release_keys_the_log_and_the_expiry(
+    old: dict[str, Any], new: dict[str, Any], begins: str
+) -> None:
     [line] = lines(replace(POLICY, **old), replace(POLICY, **new))
     assert line.startswith(begins)
 
 
-def test_a_key_that_only_the_root_gains_or_loses_is_said() -> None:
+def test_the_diff_shows_keys_added_to_or_removed_from_the_root_alone() -> None:
     root = replace(ROOT, signers=(signer("alice/2", "root"), *ROOT.signers[1:]))
     assert lines(POLICY, POLICY, root) == [
         "· Renew the root of trust. The administrators are still any 2 of alice, bob, and carol.",
@@ -147,7 +151,7 @@ def test_a_key_that_only_the_root_gains_or_loses_is_said() -> None:
     ]
 
 
-def test_a_key_is_shown_with_its_kind_and_no_foreign_character() -> None:
+def test_a_key_is_shown_with_its_kind_and_with_control_characters_escaped() -> None:
     assert key_text(key("bob/stick")).endswith("(security key)")
     assert "(passkey at https://" in key_text(key("bob/phone"))
     odd = Key(scheme="odd", public="", application="\x1b[2J")
@@ -168,7 +172,7 @@ def test_keys_are_listed_with_their_owners() -> None:
     assert described["Release key"] == f"{key_text(key('seal'))} signs widget for other tools."
 
 
-def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
+def test_a_source_repository_is_shown_and_only_its_removal_is_marked_as_weakening() -> None:
     sourced = first_proposal(f'{FILE}\n[sources]\nwidget = "github.com/acme/widget"').policy
     said = "widget must be built from github.com/acme/widget"
     assert ("Source", f"{said}.") in describe_policy(ROOT, sourced)
@@ -178,12 +182,12 @@ def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
         assert said in line
 
 
-def test_what_no_policy_file_can_say_is_marked() -> None:
+def test_a_root_change_that_cannot_be_displayed_is_marked_as_weakening() -> None:
     said = lines(POLICY, POLICY, replace(ROOT, notes={"hidden": 1}))
     assert "! Change a part of the root of trust that Quorumseal cannot display." in said
 
 
-def test_a_span_is_said_in_plain_or_in_business_time() -> None:
+def test_the_diff_distinguishes_a_timeout_in_calendar_days_from_business_days() -> None:
     plain = first_proposal(FILE.replace("[settings]", '[settings]\ndeadline = "5d"')).policy
     (line,) = lines(POLICY, plain)
     assert "5 days" in line

@@ -27,7 +27,7 @@ def revoked(proposal: Proposal) -> set[str]:
     return {revoked_key.id for revoked_key in proposal.policy.revoked_keys}
 
 
-def test_without_wishes_nothing_changes() -> None:
+def test_a_draft_without_edit_options_changes_nothing() -> None:
     org = OrgFromPolicyFile()
     same = org.wish()
     check_change(same, org.memory, at=org.now)
@@ -35,7 +35,7 @@ def test_without_wishes_nothing_changes() -> None:
     assert compare_policies(org.state.root, org.state.policy, org.state.root, same.policy) == ()
 
 
-def test_a_newcomer_is_listed_with_the_keys_of_the_enrollment_and_witnesses() -> None:
+def test_an_added_signer_gets_their_enrolled_keys_and_becomes_a_witness() -> None:
     org = OrgFromPolicyFile()
     added = org.wish(
         enrollment("eve"), enrollment("zed"), add={"eve": names("security"), "bob": names("managers")}
@@ -81,13 +81,13 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
         ([], {"revoke": names("eve")}, "No policy has ever listed a signer or key eve"),
     ],
 )
-def test_a_wish_that_cannot_be_is_refused(
+def test_an_impossible_policy_edit_is_refused_with_the_reason(
     enrolled: list[Enrollment], wishes: dict[str, Any], says: str
 ) -> None:
     assert says in error_of(lambda: OrgFromPolicyFile().wish(*enrolled, **wishes))
 
 
-def test_of_two_enrollments_the_named_one_is_taken() -> None:
+def test_the_confirmed_fingerprint_selects_between_two_enrollments() -> None:
     chosen = frozenset({fingerprint(key("eve/2"))})
     added = OrgFromPolicyFile().wish(
         enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
@@ -95,7 +95,7 @@ def test_of_two_enrollments_the_named_one_is_taken() -> None:
     assert holds(added, "eve", "eve/2 eve/2/witness")
 
 
-def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
+def test_a_departing_signers_keys_are_removed_but_revoked_only_on_request() -> None:
     org = OrgFromPolicyFile(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
     gone = org.wish(remove=names("carol"))
     assert holds(gone, "carol", "")
@@ -106,7 +106,7 @@ def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
     assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/witness")
 
 
-def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrollment() -> None:
+def test_an_enrollment_adds_no_keys_for_a_person_listed_as_without_keys() -> None:
     org = OrgFromPolicyFile()
     config = replace(policy_config_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
     enrolled = [enrollment("dan/2", voucher="dan"), enrollment("pat")]
@@ -131,7 +131,7 @@ def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrollment() -> None:
         ),
     ],
 )
-def test_keys_that_work_give_way_only_to_their_own_word_or_the_proposers(
+def test_valid_keys_are_replaced_only_if_their_owner_or_the_proposer_authorizes_it(
     enrolled: list[Enrollment], wishes: dict[str, Any], keys: str
 ) -> None:
     proposal = OrgFromPolicyFile().wish(*enrolled, **wishes)
@@ -160,7 +160,9 @@ def test_an_old_enrollment_does_not_bring_back_a_replaced_key() -> None:
         ([enrollment("carol/thief", agent="carol/witness")], ""),
     ],
 )
-def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrollment], keys: str) -> None:
+def test_blocked_keys_are_revoked_and_cannot_authorize_new_keys(
+    enrolled: list[Enrollment], keys: str
+) -> None:
     org = OrgFromPolicyFile()
     org.block("carol", "alice bob")
     proposal = org.wish(*enrolled)
@@ -170,7 +172,7 @@ def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrollment]
     org.adopt(org.signed(proposal))
 
 
-def test_whose_keys_were_revoked_first_gets_new_ones_later_and_is_still_in_the_root() -> None:
+def test_an_administrator_whose_keys_were_revoked_returns_to_the_root_with_new_keys() -> None:
     org = OrgFromPolicyFile()
     org.grant(revoke=names("carol"))
     proposal = org.wish(enrollment("carol/thief", voucher="carol"), enrollment("carol/2"))
@@ -179,7 +181,7 @@ def test_whose_keys_were_revoked_first_gets_new_ones_later_and_is_still_in_the_r
     assert key("carol/2") in proposal.root.keys
 
 
-def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
+def test_a_spare_key_and_the_laptop_keys_are_revoked_independently() -> None:
     org = OrgFromPolicyFile()
     org.grant(SPARE)
     laptop, spare = ({"revoke": frozenset({fingerprint(key(label))})} for label in ("carol", "carol/spare"))
@@ -189,7 +191,7 @@ def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
     assert holds(org.wish(**spare), "carol", "carol carol/witness")
 
 
-def test_a_key_counts_as_stolen_a_week_before_its_block_unless_somebody_knows_better() -> None:
+def test_the_revocation_cutoff_defaults_to_a_week_before_the_block_unless_since_is_given() -> None:
     org = OrgFromPolicyFile()
     org.block("carol", "dan")  # nobody seconds it
     org.release("1.0")
@@ -209,7 +211,7 @@ def test_a_key_counts_as_stolen_a_week_before_its_block_unless_somebody_knows_be
     assert good_until(revoke=names("carol"), since=org.now - 99 * DAY) == {FIRST_HEAD}
 
 
-def test_a_policy_is_renewed_on_request_or_so_that_a_key_can_be_revoked() -> None:
+def test_an_expired_policy_is_renewed_only_on_request_or_to_revoke_a_key() -> None:
     org = OrgFromPolicyFile()
     org.wait(400 * DAY)
     assert org.wish().policy.expires < org.now
@@ -217,7 +219,7 @@ def test_a_policy_is_renewed_on_request_or_so_that_a_key_can_be_revoked() -> Non
     assert org.wish(revoke=names("dan")).policy.expires > org.now
 
 
-def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked() -> None:
+def test_revoking_by_name_revokes_all_of_a_signers_current_and_former_keys() -> None:
     org = OrgFromPolicyFile()
     org.grant(enrollment("carol/2", agent="carol/witness", voucher="carol"))
     org.grant(replace(SPARE, voucher=key("carol/2")))
@@ -226,7 +228,7 @@ def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked()
     assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/2 carol/spare carol/witness")
 
 
-def test_unattended_no_key_is_listed_on_the_coordinators_word() -> None:
+def test_an_unattended_edit_refuses_a_key_that_only_the_coordinator_vouches_for() -> None:
     org, new, false = OrgFromPolicyFile(), enrollment("carol/2"), enrollment("carol/false")
     read_out = frozenset({fingerprint(key("carol/2"))})
     assert holds(org.wish(SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")

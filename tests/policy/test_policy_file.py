@@ -38,16 +38,16 @@ def test_a_policy_that_is_written_and_read_again_has_the_same_bytes(old: str, ne
     assert max(map(len, written.splitlines())) <= 80
 
 
-def test_a_date_is_its_first_instant_and_none_is_a_year_from_now() -> None:
+def test_an_expiry_date_means_midnight_utc_and_defaults_to_one_year() -> None:
     assert read_policy_config(f"expires = 2027-06-01\n{FILE}").expires == datetime(2027, 6, 1, tzinfo=UTC)
     assert first_proposal().policy.expires == datetime(2028, 1, 4, tzinfo=UTC)
 
 
-def test_people_and_machines_are_invited_but_nobody_who_has_no_keys() -> None:
+def test_initial_signers_include_people_and_machines_except_those_listed_without_keys() -> None:
     assert read_initial_signers(FILE) == ("acme", JOINED)
 
 
-def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
+def test_administrators_default_to_all_people_with_keys() -> None:
     config = read_policy_config(FILE.replace('members = ["alice", "bob", "carol"]\nthreshold = 2', ""))
     assert (sorted(config.root), config.root_threshold) == (["alice", "bob", "carol", "dan", "rita"], 3)
 
@@ -129,12 +129,12 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
     ],
     ids=lambda text: text[:30],
 )
-def test_a_mistake_gets_a_sentence_with_its_place(old: str, new: str, says: str) -> None:
+def test_a_policy_file_error_is_reported_with_its_location(old: str, new: str, says: str) -> None:
     assert old in FILE
     assert says in error_of(lambda: read_initial_signers(FILE.replace(old, new)))
 
 
-def test_a_large_team_names_as_many_witnesses_as_there_is_room_for() -> None:
+def test_the_suggested_policy_for_a_large_team_stays_within_the_witness_limit() -> None:
     file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"staff"} for number in range(70)})
     assert len(read_initial_signers(file)[1]) == 70
     assert "64 witnesses" in error_of(

@@ -22,7 +22,9 @@ SAME_RULES = FILE.replace('products = ["gadget"]', 'products = ["widget", "gadge
 
 
 @pytest.mark.parametrize(("file", "like"), [(FILE, "widget"), (FILE, "gadget"), (SAME_RULES, "")])
-def test_a_new_product_gets_exactly_the_rules_of_its_model(file: str, like: str) -> None:
+def test_a_new_product_gets_exactly_the_rules_of_the_product_that_it_is_based_on(
+    file: str, like: str
+) -> None:
     org = OrgFromPolicyFile(file)
     policy = org.wish(products={"gizmo": like}).policy
     for action in Action:

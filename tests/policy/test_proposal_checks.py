@@ -50,7 +50,9 @@ def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
         ({"revoked": revoked_keys("alice/next")}, "cannot be displayed in full"),
     ],
 )
-def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any], says: str) -> None:
+def test_an_initial_signer_refuses_a_first_policy_with_keys_that_nobody_enrolled(
+    changes: dict[str, Any], says: str
+) -> None:
     assert FIRST.root is not None
     hostile = draft(
         policy_config_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START
@@ -58,7 +60,7 @@ def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any]
     assert says in error_of(lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START))
 
 
-def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
+def test_an_initial_signer_refuses_a_first_policy_that_contains_a_release_key() -> None:
     assert FIRST.root is not None
     listed = ReleaseKey(key=key("mallory"), products=names("widget"))
     hostile = draft(
@@ -72,7 +74,7 @@ def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
     )
 
 
-def test_a_founder_signs_a_founding_of_their_organization_that_has_not_ended() -> None:
+def test_a_first_policy_must_name_the_right_organization_and_expire_within_two_years() -> None:
     assert check_first_policy(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
     assert "does not create other" in error_of(
         lambda: check_first_policy(FIRST, "other", "alice", OWN, at=START)
@@ -83,7 +85,7 @@ def test_a_founder_signs_a_founding_of_their_organization_that_has_not_ended() -
         )
 
 
-def test_a_revoked_key_never_counts_for_more_than_before() -> None:
+def test_a_proposal_cannot_undo_a_key_revocation_or_move_its_cutoff_later() -> None:
     org = OrgFromPolicyFile()
     org.release()
     org.grant(revoke=names("dan"))
@@ -101,7 +103,7 @@ def test_a_revoked_key_never_counts_for_more_than_before() -> None:
     assert "same key twice" in error(first, replace(second, good_until=head), second)
 
 
-def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
+def test_a_proposal_with_unknown_history_or_unknown_settings_is_refused() -> None:
     org = OrgFromPolicyFile()
     honest, other = org.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
     hostile: list[tuple[dict[str, Any], str]] = [
@@ -115,7 +117,7 @@ def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
         assert answer(check_change, with_policy(honest, **changes), org.memory, at=org.now) == code
 
 
-def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
+def test_a_new_log_must_inherit_exactly_the_outcomes_in_the_signers_replica() -> None:
     org = OrgFromPolicyFile()
     org.release()
     org.grant(renew=True)
@@ -126,7 +128,7 @@ def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
         assert "exactly the releases" in error_of(partial(check_change, hostile, org.memory, at=org.now))
 
 
-def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> None:
+def test_a_new_log_whose_history_has_an_unknown_policy_is_refused() -> None:
     """Witnesses follow such a log (W5), and verifiers would accept a release under that policy."""
     org = OrgFromPolicyFile()
     honest = log_change(org, "acme/2")
@@ -136,7 +138,7 @@ def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> Non
 
 @pytest.mark.parametrize("days", [0, 400])
 @pytest.mark.parametrize("origin", ["acme/1", "acme/2"])
-def test_a_coordinator_may_propose_another_log_or_key_also_after_the_policy_has_ended(
+def test_the_coordinator_can_propose_a_new_log_or_log_key_even_after_the_policy_expires(
     origin: str, days: int
 ) -> None:
     org = OrgFromPolicyFile()
@@ -146,7 +148,7 @@ def test_a_coordinator_may_propose_another_log_or_key_also_after_the_policy_has_
     org.adopt(org.signed(proposal))
 
 
-def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whole() -> None:
+def test_a_policy_proposal_is_refused_unless_a_current_administrator_signed_all_of_it() -> None:
     org = OrgFromPolicyFile()
     added = org.wish(enrollment("eve"), add={"eve": names("security")})
     new_root = org.signed(org.wish(enrollment("carol/2"), add={"carol": names("")}), "alice")
@@ -164,7 +166,7 @@ def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whol
         )
 
 
-def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:
+def test_a_signer_who_knows_of_an_earlier_theft_refuses_a_later_revocation_cutoff() -> None:
     org = OrgFromPolicyFile()
     org.release()
     org.wait(DAY)

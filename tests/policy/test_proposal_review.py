@@ -26,7 +26,7 @@ def review(org: OrgFromPolicyFile, proposal: Proposal) -> ProposalReview:
     return review_change(proposal, org.memory, at=org.now)
 
 
-def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> None:
+def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_key() -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
     org.wait(DAY)
@@ -61,7 +61,7 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
     )
 
 
-def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> None:
+def test_the_review_warns_about_unrevoked_blocked_keys_and_relisted_keys() -> None:
     org = OrgFromPolicyFile()
     org.grant(remove=names("dan"))
     returning = org.wish(enrollment("dan", agent="dan/2"), add={"dan": names("security")})
@@ -72,7 +72,7 @@ def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> No
     ]
 
 
-def test_it_gives_only_advice_that_is_new() -> None:
+def test_the_review_shows_only_the_warnings_that_the_change_introduces() -> None:
     org = OrgFromPolicyFile()
     assert "Too few approvers have keys to approve a release of gadget or widget." in notice_texts(
         review(org, org.wish(revoke=names("carol dan"))).warnings
@@ -87,7 +87,7 @@ def test_it_gives_only_advice_that_is_new() -> None:
     )
 
 
-def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
+def test_the_review_explains_the_effect_on_open_requests_and_on_the_log() -> None:
     org = OrgFromPolicyFile()
     org.submit_request()
     assert notice_texts(review(org, org.wish(renew=True)).consequences) == [
@@ -132,20 +132,20 @@ def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
     assert awaited_text(missing_signatures(proposal, org.state)) == awaited
 
 
-def test_nobody_waits_for_a_blocked_key() -> None:
+def test_a_blocked_administrator_is_not_listed_as_a_missing_signer() -> None:
     org = OrgFromPolicyFile()
     org.block("carol", "alice bob")
     proposal = org.signed(org.wish(enrollment("carol/2")), "alice")
     assert awaited_text(missing_signatures(proposal, org.state)) == "bob"
 
 
-def test_the_code_is_the_whole_digest() -> None:
+def test_the_verification_code_encodes_the_whole_digest() -> None:
     assert format_verification_code("sha256:" + "0123456789abcdef" * 4) == " ".join(
         ["00291 17767 35243 52719"] * 4
     )
 
 
-def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
+def test_a_signature_by_a_key_that_the_proposal_itself_adds_is_not_attributed_to_anyone() -> None:
     org = OrgFromPolicyFile()
     forged = org.signed(org.wish(enrollment("bob/false", voucher="bob")), "alice bob/false")
     assert review(org, forged).signed_by == ("alice",)
@@ -155,7 +155,7 @@ def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
     assert review(org, org.signed(forged, "bob")).signed_by == ("alice", "bob")
 
 
-def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
+def test_revoking_a_removed_key_shows_its_former_owner_and_fingerprint() -> None:
     org, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
     org.grant(remove=names("dan"))
     changes = review(org, org.wish(revoke=names("dan"))).differences
@@ -164,7 +164,7 @@ def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usua
     assert ("revoked", named) in list_keys(org.state.root, org.state.policy, set(), org.memory.owners)
 
 
-def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() -> None:
+def test_a_logs_verification_code_includes_its_size_and_differs_between_histories() -> None:
     one, other = OrgFromPolicyFile(), OrgFromPolicyFile()
     one.grant(renew=True)
     other.grant(renew_root=True)

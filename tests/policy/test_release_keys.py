@@ -25,7 +25,7 @@ def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKe
 
 
 @pytest.mark.parametrize("label", ["release", "release/p256"])
-def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
+def test_a_release_key_survives_a_policy_file_round_trip(label: str) -> None:
     config = read_policy_config(
         write_policy_config(policy_config_of(ROOT, replace(POLICY, release_keys=listing(label))))
     )
@@ -45,7 +45,7 @@ def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
     ],
     ids=lambda text: text[-24:],
 )
-def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
+def test_invalid_release_key_entries_in_the_policy_file_are_refused(lines: str, says: str) -> None:
     assert says in error_of(
         lambda: check_policy_config(read_policy_config(PLAN + lines), is_first_policy=False)
     )

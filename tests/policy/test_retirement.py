@@ -104,7 +104,7 @@ def test_a_hold_that_is_in_effect_is_kept() -> None:
     assert verdict(org, org.releases["3"]) == "release.held"
 
 
-def test_the_proposer_is_told_what_is_wrong_with_the_selection() -> None:
+def test_an_invalid_selection_of_releases_to_retire_is_refused_with_the_reason() -> None:
     org = OldOrg()
     assert "no such product or release" in error_of(lambda: org.retiring("widget@9"))
     org.cutoff -= 100 * DAY

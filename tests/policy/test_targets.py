@@ -55,7 +55,7 @@ def test_the_summary_shows_each_target() -> None:
     assert ("Target", f"widget-pypi: {TARGET}") in describe_policy(first.root, first.policy)
 
 
-def test_adding_and_removing_a_target_both_need_attention() -> None:
+def test_adding_and_removing_a_target_are_both_marked_as_weakening() -> None:
     assert differences(WITHOUT, WITH) == [(f"Add the target widget-pypi. {TARGET}", True)]
     assert differences(WITH, WITHOUT) == [(f"Remove the target widget-pypi. Old target: {TARGET}", True)]
 
@@ -72,7 +72,7 @@ def test_adding_and_removing_a_target_both_need_attention() -> None:
         ('publisher = "ci"', 'publisher = "ci"\nbreak_glass = true'),
     ],
 )
-def test_a_change_to_any_field_is_displayed_and_needs_attention(was: str, now: str) -> None:
+def test_a_change_to_any_target_field_is_displayed_and_marked_as_weakening(was: str, now: str) -> None:
     ((text, weakens),) = differences(WITH, WITH.replace(was, now))
     assert (weakens, text.count(TARGET + " Old"), text.endswith(f"Old target: {TARGET}")) == (True, 0, True)
 
@@ -132,7 +132,7 @@ def test_the_machine_signer_of_a_ci_job_cannot_be_a_publisher(roles: str) -> Non
         ("tags_start_requests = true", "ignores new tags"),
     ],
 )
-def test_a_relaxed_target_without_a_publisher_needs_attention(added: str, text: str) -> None:
+def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening(added: str, text: str) -> None:
     monitored = WITH.replace('publisher = "ci"', "").replace("pypi:widget", "git:https://acme.example/widget")
     ((change, weakens),) = differences(monitored, monitored + added)
     assert (weakens, change.count(text), text in change.partition("Old target")[0]) == (True, 1, True)

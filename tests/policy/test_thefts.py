@@ -60,7 +60,7 @@ def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_lapt
     assert good_until(org, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
 
 
-def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_the_stolen_key() -> None:
+def test_correcting_the_theft_time_also_applies_to_earlier_keys_revoked_with_the_stolen_key() -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
     theft = org.now + HOUR
@@ -180,7 +180,9 @@ def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: 
 @pytest.mark.parametrize(
     ("witnesses", "is_kept"), [("alice bob", True), ("alice carol", False), ("alice", False)]
 )
-def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is_kept: bool) -> None:
+def test_dating_a_release_before_a_theft_needs_a_witness_threshold_without_the_victim(
+    witnesses: str, is_kept: bool
+) -> None:
     org = OrgFromPolicyFile(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
     org.release(witness=witnesses)
     org.wait(DAY)
@@ -188,7 +190,7 @@ def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is
     assert head == (org.state.witness_state.head if is_kept else FIRST_HEAD)
 
 
-def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
+def test_a_revoked_witness_cannot_prove_that_a_release_preceded_a_theft() -> None:
     org = OrgFromPolicyFile()
     org.release(witness="dan")
     org.wait(DAY)
@@ -197,13 +199,13 @@ def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
     assert org.memory.head_before(org.now, key_ids("carol")) == FIRST_HEAD
 
 
-def test_a_cosignature_within_the_second_of_the_theft_is_no_evidence() -> None:
+def test_a_cosignature_in_the_same_second_as_the_theft_does_not_count_as_earlier() -> None:
     org = OrgFromPolicyFile()
     org.release()
     assert org.memory.head_before(org.now.replace(microsecond=999_999), set()) == FIRST_HEAD
 
 
-def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
+def test_cosignatures_from_both_an_old_and_a_new_log_determine_the_revocation_cutoff() -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
     first, between = org.state.witness_state.head, org.now + HOUR

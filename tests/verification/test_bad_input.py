@@ -36,7 +36,9 @@ def check_refused(ran: CommandResult, exit_code: int, code: str, naming: str) ->
 
 
 @pytest.mark.parametrize("name", ["trust.json", "status.json", BUNDLE])
-def test_a_bad_file_is_refused_by_its_name(downloads: ConsumerDir, name: str) -> None:
+def test_a_damaged_or_oversized_input_file_is_refused_and_named_in_the_error(
+    downloads: ConsumerDir, name: str
+) -> None:
     downloads.put("status.json", downloads.acme.status())
     good = (downloads.directory / name).read_bytes()
     for damage, code in DAMAGE.values():
@@ -47,7 +49,9 @@ def test_a_bad_file_is_refused_by_its_name(downloads: ConsumerDir, name: str) ->
     check_refused(downloads.verify(LINE), 3, MALFORMED, f"{name} {fault} (it has more than 8,388,608 bytes)")
 
 
-def test_a_status_of_another_organization_is_refused_whatever_it_calls_itself(downloads: ConsumerDir) -> None:
+def test_a_status_file_from_another_organization_with_the_same_name_is_refused(
+    downloads: ConsumerDir,
+) -> None:
     other = ExampleOrg(
         PolicyFixture.create_first(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, INITIAL_SIGNERS)
     )
@@ -58,7 +62,9 @@ def test_a_status_of_another_organization_is_refused_whatever_it_calls_itself(do
 @pytest.mark.parametrize(
     ("year", "code"), [("0001", "clock.behind"), ("1970", "clock.behind"), ("9999", "status.stale")]
 )
-def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, code: str) -> None:
+def test_the_error_shows_the_time_used_when_the_clock_is_years_off(
+    downloads: ConsumerDir, year: str, code: str
+) -> None:
     downloads.put("status.json", downloads.acme.status())
     downloads.trust(status_required=True)
     ran = run(
@@ -77,10 +83,12 @@ def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, c
     "time",
     ["", "now", "2027-01-04", "2027-01-04T09:00:00", "2027-02-30T09:00:00Z", "0001-01-01T00:00:00+01:00"],
 )
-def test_at_takes_only_a_whole_time_with_its_zone(downloads: ConsumerDir, time: str) -> None:
+def test_the_at_option_requires_a_complete_timestamp_with_a_time_zone(
+    downloads: ConsumerDir, time: str
+) -> None:
     ran = run(downloads.directory, "verify", "widget.tar.gz", "--trust", "trust.json", "--at", time)
     check_refused(ran, 2, "usage.arguments", "--at")
 
 
-def test_an_empty_version_as_from_an_unset_variable_is_an_error_of_usage(downloads: ConsumerDir) -> None:
+def test_an_empty_version_option_is_a_usage_error(downloads: ConsumerDir) -> None:
     assert downloads.answer("widget.tar.gz --version ''") == (2, "usage.arguments")

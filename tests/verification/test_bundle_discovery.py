@@ -10,13 +10,13 @@ from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import GOOD, subject
 
 
-def test_without_a_bundle_beside_it_one_must_be_named(downloads: ConsumerDir) -> None:
+def test_the_bundle_option_is_required_if_no_bundle_is_next_to_the_artifact(downloads: ConsumerDir) -> None:
     downloads.put("elsewhere/widget.tar.gz", GOOD)
     assert downloads.answer("elsewhere/widget.tar.gz") == (3, "bundle.missing")
     assert downloads.answer(f"elsewhere/widget.tar.gz --bundle {BUNDLE}") == (0, None)
 
 
-def test_of_several_bundles_hash_product_and_version_choose(downloads: ConsumerDir) -> None:
+def test_a_bundle_is_selected_among_several_by_hash_product_and_version(downloads: ConsumerDir) -> None:
     acme = downloads.acme
     downloads.put(
         "widget@0.9.quorumseal.json", acme.release(version="0.9", artifacts=(subject(content=b"old"),))
@@ -35,18 +35,20 @@ def test_of_several_bundles_hash_product_and_version_choose(downloads: ConsumerD
 
 
 @pytest.mark.parametrize("name", ["widget.zip", 'a "quoted" näme'])
-def test_a_changed_file_finds_its_bundle_by_its_name(downloads: ConsumerDir, name: str) -> None:
+def test_a_modified_artifact_is_matched_to_its_bundle_by_name_and_refused(
+    downloads: ConsumerDir, name: str
+) -> None:
     downloads.put("other.quorumseal.json", downloads.acme.release(artifacts=(subject(f"dist/{name}", b"x"),)))
     downloads.put(name, b"changed")
     assert downloads.answer(f"'{name}'") == (3, "artifact.other")
 
 
-def test_a_release_is_taken_before_a_break_glass(downloads: ConsumerDir) -> None:
+def test_a_fully_approved_bundle_is_preferred_to_a_break_glass_bundle(downloads: ConsumerDir) -> None:
     downloads.put("a.quorumseal.json", downloads.acme.release("alice carol", action="break-glass"))
     assert downloads.verify("widget.tar.gz --allow-break-glass --json").json["provisional"] is False
 
 
-def test_if_none_is_accepted_the_first_by_name_answers(downloads: ConsumerDir) -> None:
+def test_if_all_bundles_fail_the_error_of_the_first_by_name_is_reported(downloads: ConsumerDir) -> None:
     emergency = downloads.acme.release("alice carol", action="break-glass")
     downloads.put(BUNDLE, downloads.bundle + b"\n")
     first = downloads.put("a.quorumseal.json", emergency)
@@ -72,14 +74,16 @@ def test_a_stray_file_in_a_directory_is_refused_by_name(downloads: ConsumerDir) 
     assert downloads.answer("dist") == (3, "artifact.other")
 
 
-def test_only_candidates_count_toward_the_limit_on_candidates(downloads: ConsumerDir) -> None:
+def test_bundles_of_other_versions_do_not_count_toward_the_limit_on_bundles_tried(
+    downloads: ConsumerDir,
+) -> None:
     other = downloads.acme.release(version="11.0")  # It lists the same file, and its version contains "1.0".
     for number in range(bundle_discovery.MAX_BUNDLES_TRIED + 1):
         downloads.put(f"a{number}.quorumseal.json", other)
     assert downloads.answer("widget.tar.gz --version 1.0") == (0, None)
 
 
-def test_what_is_no_bundle_hides_no_bundle(downloads: ConsumerDir) -> None:
+def test_junk_files_named_like_bundles_do_not_hide_a_valid_bundle(downloads: ConsumerDir) -> None:
     junk = [
         b"",
         b"[" * 999,
@@ -98,7 +102,7 @@ def test_what_is_no_bundle_hides_no_bundle(downloads: ConsumerDir) -> None:
 @pytest.mark.parametrize(
     "limit", ["MAX_BUNDLES", "MAX_BUNDLES_TRIED", "MAX_BYTES_SEARCHED", "MAX_BYTES_TRIED"]
 )
-def test_beyond_a_limit_the_bundle_must_be_named(
+def test_the_bundle_option_is_required_once_a_search_limit_is_exceeded(
     downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
     monkeypatch.setattr(bundle_discovery, limit, 2 * len(downloads.bundle) if "BYTES" in limit else 2)
@@ -125,7 +129,9 @@ def test_beyond_a_limit_the_bundle_must_be_named(
         ("widget-1x0.json", False),
     ],
 )
-def test_a_name_must_not_promise_another_release(downloads: ConsumerDir, name: str, is_honest: bool) -> None:
+def test_a_bundle_whose_file_name_states_another_release_is_refused(
+    downloads: ConsumerDir, name: str, is_honest: bool
+) -> None:
     downloads.put(name, downloads.bundle)
     assert downloads.answer(f"widget.tar.gz --bundle '{name}'") == (
         (0, None) if is_honest else (3, "release.other")

@@ -30,7 +30,7 @@ def errors_in_source() -> Iterator[tuple[str, set[str]]]:
                 yield str(code.value), {keyword.arg for keyword in node.keywords if keyword.arg}
 
 
-def test_every_error_in_the_source_has_a_row_that_its_facts_fill() -> None:
+def test_every_raised_error_has_a_message_template_that_its_facts_can_fill() -> None:
     def needs(text: str) -> set[str]:
         return {name for _, name, _, _ in Formatter().parse(text) if name} - KNOWN_TO_CALLERS
 
@@ -39,14 +39,14 @@ def test_every_error_in_the_source_has_a_row_that_its_facts_fill() -> None:
         assert any(needs(row) <= facts for row in rows), (code, facts)
 
 
-def test_every_row_is_for_a_error_in_the_source() -> None:
+def test_message_templates_cover_exactly_the_error_codes_in_the_source() -> None:
     assert {code for code, _, _ in EXPLANATIONS} == {code for code, _ in errors_in_source()}
 
 
-def test_a_code_without_words_is_still_a_error() -> None:
+def test_an_error_without_a_message_template_keeps_its_code() -> None:
     assert explain(QuorumsealError("new.rule")).code == "new.rule"
 
 
-def test_facts_are_foreign_text_and_long_lists_are_counted() -> None:
+def test_error_facts_are_escaped_and_long_lists_are_truncated_with_a_count() -> None:
     error = QuorumsealError("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
     assert explain(error).reason == "part of ⟨U+001B⟩{kind} is missing: 'a. Run this', b, c, d, e, and 2 more"

@@ -21,14 +21,14 @@ def with_directory(downloads: ConsumerDir) -> ConsumerDir:
 
 
 @pytest.mark.parametrize("path", ["dist", "dist/", "./dist/.", "dist/docs/.."])
-def test_a_directory_is_all_files_below_it_and_its_bundle_lies_beside_it(
+def test_a_directory_is_verified_recursively_with_the_bundle_next_to_it(
     with_directory: ConsumerDir, path: str
 ) -> None:
     files = with_directory.verify(f"{path} --json").json["files"]
     assert [file["path"] for file in files] == ["docs/guide.txt", "widget.tar.gz"]
 
 
-def test_a_directory_has_neither_less_nor_more_than_the_release(with_directory: ConsumerDir) -> None:
+def test_a_directory_with_a_missing_or_extra_file_is_refused(with_directory: ConsumerDir) -> None:
     (with_directory.directory / "dist/widget.tar.gz").unlink()
     assert with_directory.answer("dist") == (3, "artifact.missing")
     with_directory.put("dist/widget.tar.gz", GOOD)
@@ -36,14 +36,16 @@ def test_a_directory_has_neither_less_nor_more_than_the_release(with_directory: 
     assert with_directory.answer("dist") == (3, "artifact.other")
 
 
-def test_only_the_files_that_options_name_may_also_lie_in_the_directory(downloads: ConsumerDir) -> None:
+def test_bundle_and_status_files_in_a_directory_are_skipped_only_if_options_name_them(
+    downloads: ConsumerDir,
+) -> None:
     downloads.put("status.json", downloads.acme.status())
     assert downloads.answer(f". --bundle {BUNDLE} --status ./status.json") == (0, None)
     assert downloads.answer(f". --bundle {BUNDLE}") == (3, "artifact.other")
 
 
 @pytest.mark.parametrize("link", [os.link, os.symlink])
-def test_a_script_in_the_directory_is_not_skipped_for_being_the_bundle_too(
+def test_an_extra_file_is_refused_even_if_the_bundle_is_a_link_to_it(
     with_directory: ConsumerDir, link: Callable[[Path, Path], None]
 ) -> None:
     script = (with_directory.directory / BUNDLE).rename(with_directory.directory / "dist/install.sh")
@@ -52,7 +54,7 @@ def test_a_script_in_the_directory_is_not_skipped_for_being_the_bundle_too(
 
 
 @pytest.mark.parametrize("target", ["widget.tar.gz", "docs", "nowhere"])
-def test_a_link_in_a_directory_is_never_followed_or_skipped(with_directory: ConsumerDir, target: str) -> None:
+def test_a_symlink_inside_a_verified_directory_is_refused(with_directory: ConsumerDir, target: str) -> None:
     link = with_directory.directory / "dist/link"
     link.symlink_to(target)
     assert with_directory.answer("dist") == (2, "usage.file")
@@ -67,7 +69,7 @@ def test_a_file_in_the_directory_is_not_skipped_because_a_link_leads_to_it(
 
 
 @pytest.mark.parametrize("target", ["widget.tar.gz", "dist"])
-def test_a_link_that_the_consumer_names_is_not_followed(with_directory: ConsumerDir, target: str) -> None:
+def test_a_symlink_given_as_the_path_to_verify_is_refused(with_directory: ConsumerDir, target: str) -> None:
     (with_directory.directory / target).rename(with_directory.directory / "blob")
     (with_directory.directory / target).symlink_to("blob")
     for end in ("", "/", "/.", "/.//"):
@@ -90,7 +92,9 @@ def test_a_link_that_the_consumer_names_is_not_followed(with_directory: Consumer
         ),
     ],
 )
-def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: ConsumerDir, line: str) -> None:
+def test_a_pipe_device_empty_directory_or_missing_path_is_a_usage_error(
+    downloads: ConsumerDir, line: str
+) -> None:
     (downloads.directory / "empty/inside").mkdir(parents=True)
     os.mkfifo(downloads.put("odd/file", GOOD).with_name("pipe"))
     assert downloads.answer(line) == (2, "usage.file")
@@ -110,12 +114,14 @@ def test_a_directory_that_cannot_be_listed_is_not_skipped(
     assert with_directory.answer("dist") == (2, "usage.file")
 
 
-def test_no_path_is_never_verified(downloads: ConsumerDir) -> None:
+def test_verify_without_a_path_is_a_usage_error(downloads: ConsumerDir) -> None:
     assert downloads.answer("") == (2, "usage.arguments")
 
 
 @pytest.mark.parametrize("name", ["\x1b[2J\r✓ fine", "a\n✓ widget", "\u202egz.rat", "\udcff"])
-def test_a_hostile_name_draws_nothing_of_its_own(with_directory: ConsumerDir, name: str) -> None:
+def test_a_hostile_file_name_cannot_inject_terminal_escapes_or_check_marks(
+    with_directory: ConsumerDir, name: str
+) -> None:
     in_directory, beside = with_directory.put(f"dist/{name}", b"evil"), with_directory.put(name, GOOD)
     refused = with_directory.verify("dist")
     accepted = with_directory.verify(f"'{beside.name}' --renamed --explain")

@@ -31,7 +31,7 @@ def compare(file: Path, made: bytes) -> None:
     assert file.read_text() == made.decode()
 
 
-def test_the_example_is_a_release_of_acme() -> None:
+def test_the_committed_example_files_match_a_generated_example_release() -> None:
     acme = ExampleOrg()
     trust = json.dumps({"_type": TrustFile.TYPE, **acme.trust.to_json()}, indent=2) + "\n"
     compare(EXAMPLES / "trust.json", trust.encode())
@@ -116,7 +116,7 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
         yield f"After a {action}", 4, ARTIFACT
 
 
-def test_the_screens_are_those_that_were_reviewed(downloads: ConsumerDir) -> None:
+def test_verify_output_matches_the_saved_snapshots(downloads: ConsumerDir) -> None:
     screens = []
     for title, exit_code, line in scenes(downloads):
         ran = downloads.verify(line)

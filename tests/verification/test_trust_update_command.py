@@ -31,7 +31,9 @@ def kept(downloads: ConsumerDir) -> bytes:
     return (downloads.directory / "trust.status.json").read_bytes()
 
 
-def test_it_moves_root_and_policy_keeps_the_status_and_leaves_the_rest(downloads: ConsumerDir) -> None:
+def test_trust_update_changes_only_the_pinned_root_and_policy_and_saves_the_status_file(
+    downloads: ConsumerDir,
+) -> None:
     acme, file = downloads.acme, downloads.directory / "trust.json"
     acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
     file.chmod(0o640)
@@ -44,7 +46,9 @@ def test_it_moves_root_and_policy_keeps_the_status_and_leaves_the_rest(downloads
     assert downloads.answer() == (0, None), "the kept status vouches for the older bundle"
 
 
-def test_it_fetches_status_url_or_cannot_tell(downloads: ConsumerDir) -> None:
+def test_trust_update_fetches_the_status_url_and_fails_if_it_is_unset_or_unreachable(
+    downloads: ConsumerDir,
+) -> None:
     assert downloads.run("trust update").exit == 2
     status = downloads.acme.status()
     with serving(lambda _: page(status)) as host:
@@ -54,14 +58,14 @@ def test_it_fetches_status_url_or_cannot_tell(downloads: ConsumerDir) -> None:
     assert downloads.run("trust update").exit == 7
 
 
-def test_the_status_must_be_fresh_even_where_none_is_required(downloads: ConsumerDir) -> None:
+def test_trust_update_refuses_a_stale_status_file_even_if_status_is_optional(downloads: ConsumerDir) -> None:
     status = downloads.acme.status()
     downloads.acme.now += 8 * DAY
     assert update(downloads, status) == (7, "status.stale")
 
 
 @pytest.mark.parametrize("forgotten", ["trust.status.json", "oldest_policy"])
-def test_kept_status_and_oldest_policy_each_refuse_an_earlier_policy(
+def test_either_the_saved_status_or_the_oldest_policy_field_prevents_a_policy_rollback(
     downloads: ConsumerDir, forgotten: str
 ) -> None:
     earlier = downloads.acme.status()
@@ -74,7 +78,9 @@ def test_kept_status_and_oldest_policy_each_refuse_an_earlier_policy(
     assert update(downloads, earlier) == (3, "policy.too_old")
 
 
-def test_another_history_than_the_kept_one_is_a_fork(downloads: ConsumerDir) -> None:
+def test_a_policy_history_that_conflicts_with_the_saved_status_file_is_refused(
+    downloads: ConsumerDir,
+) -> None:
     other = ExampleOrg()
     other.change(expires=FIRST.policy.expires + DAY)
     downloads.acme.change()
@@ -82,7 +88,7 @@ def test_another_history_than_the_kept_one_is_a_fork(downloads: ConsumerDir) -> 
     assert update(downloads, other.status()) == (3, "policy.fork")
 
 
-def test_of_two_statuses_under_one_policy_the_later_is_kept(downloads: ConsumerDir) -> None:
+def test_the_newer_of_two_status_files_under_the_same_policy_is_saved(downloads: ConsumerDir) -> None:
     earlier = downloads.acme.status()
     downloads.acme.now += HOUR
     later = downloads.acme.status()
@@ -108,7 +114,7 @@ def with_and_without(acme: ExampleOrg, action: str = "revoke") -> tuple[bytes, b
 @pytest.mark.parametrize(
     ("action", "code", "later"), [("revoke", "release.revoked", 1), ("hold", "release.held", 0)]
 )
-def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
+def test_a_revocation_that_a_newer_status_file_omits_is_kept_while_it_is_in_effect(
     downloads: ConsumerDir, action: str, code: str, later: int
 ) -> None:
     revoking, without = with_and_without(downloads.acme, action)
@@ -137,7 +143,7 @@ def test_the_revocation_of_an_older_offered_status_is_kept_too(downloads: Consum
 
 
 @pytest.mark.parametrize("writes", [0, 1, 2])
-def test_no_crash_loses_an_omitted_revocation(
+def test_a_crash_during_the_update_does_not_lose_a_revocation_that_the_new_status_omits(
     downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch, writes: int
 ) -> None:
     revoking, without = with_and_without(downloads.acme)
@@ -155,7 +161,7 @@ def test_no_crash_loses_an_omitted_revocation(
     assert downloads.answer() == (4, "release.revoked")
 
 
-def test_a_revocation_that_the_organization_never_logged_does_not_freeze_the_pin(
+def test_a_saved_revocation_that_was_never_logged_does_not_block_a_root_update(
     downloads: ConsumerDir,
 ) -> None:
     acme, other = downloads.acme, ExampleOrg()
@@ -182,14 +188,14 @@ def test_a_stalled_download_does_not_undo_a_change_to_the_trust_file(downloads: 
     assert read_trust((downloads.directory / "trust.json").read_bytes()).status_required
 
 
-def test_a_trust_file_that_is_a_link_stays_one(downloads: ConsumerDir) -> None:
+def test_updating_a_symlinked_trust_file_preserves_the_symlink(downloads: ConsumerDir) -> None:
     link = downloads.directory / "trust.json"
     link.symlink_to(link.rename(downloads.directory / "shared.json"))
     assert update(downloads, downloads.acme.status()) == (0, None)
     assert (link.is_symlink(), b"oldest_policy" in link.read_bytes()) == (True, True)
 
 
-def test_a_crash_between_the_two_files_leaves_a_trust_that_works(
+def test_verification_still_works_after_a_crash_between_the_two_file_writes(
     downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     downloads.acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))

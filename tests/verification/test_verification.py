@@ -16,7 +16,7 @@ from tests.test_loading import count_code_lines
 MAX_CODE_LINES_LOADED = 5_300
 
 
-def test_a_program_gets_the_release_and_no_output(
+def test_the_verify_function_returns_the_release_and_prints_nothing(
     downloads: ConsumerDir, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file, trust, at = (
@@ -32,7 +32,7 @@ def test_a_program_gets_the_release_and_no_output(
     assert capsys.readouterr() == ("", "")
 
 
-def test_a_program_gets_a_error_with_code_and_sentence(downloads: ConsumerDir) -> None:
+def test_the_verify_function_raises_an_error_with_a_code_and_a_message(downloads: ConsumerDir) -> None:
     file, trust, at = (
         downloads.directory / "widget.tar.gz",
         downloads.directory / "trust.json",
@@ -45,12 +45,14 @@ def test_a_program_gets_a_error_with_code_and_sentence(downloads: ConsumerDir) -
     assert caught.value.code == "release.other"
 
 
-def test_an_instant_without_a_zone_is_the_callers_mistake() -> None:
+def test_the_verify_function_raises_value_error_for_a_naive_datetime() -> None:
     with pytest.raises(ValueError, match="time zone"):
         quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat("2027-01-04"))
 
 
-def test_verify_loads_few_lines_and_no_network_ledger_or_unix_module(downloads: ConsumerDir) -> None:
+def test_verify_stays_within_its_import_budget_and_loads_no_network_witness_or_unix_module(
+    downloads: ConsumerDir,
+) -> None:
     downloads.put("status.json", downloads.acme.status())
     program = """
 import json, sys

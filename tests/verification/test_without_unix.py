@@ -56,7 +56,7 @@ EXIT_CODES: Final = {
 
 
 @pytest.mark.slow
-def test_a_consumer_needs_nothing_that_only_unix_has(downloads: ConsumerDir) -> None:
+def test_consumer_commands_work_without_unix_only_modules(downloads: ConsumerDir) -> None:
     downloads.put("release/widget.tar.gz", (downloads.directory / "widget.tar.gz").read_bytes())
     downloads.put("other/widget.tar.gz", b"other")
     downloads.put("list.json", b'{"artifacts": [{"type": "file", "path": "widget.tar.gz"}]}')

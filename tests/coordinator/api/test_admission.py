@@ -53,9 +53,7 @@ def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> 
 
 
 @pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, -0.5])
-def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
-    served: GrpcOrg, seconds: float
-) -> None:
+def test_an_rpc_with_an_invalid_wait_time_does_not_reach_its_handler(served: GrpcOrg, seconds: float) -> None:
     handler = served.handlers["echo"] = Mock(return_value=b"")
     message = wire.CallAddOnRequest(add_on="echo", max_wait=write_duration(seconds)).SerializeToString()
     assert error_of(call_raw_rpc, served, "CallAddOn", message).code == "message.malformed"
@@ -70,7 +68,9 @@ def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> No
 @pytest.mark.parametrize(
     ("method", "code"), [("SubmitStatement", "coordinator.not_founded"), ("SubmitCosignature", "log.proof")]
 )
-def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, method: str, code: str) -> None:
+def test_an_initial_signer_cannot_write_to_the_log_before_the_organization_is_created(
+    without_log: GrpcOrg, method: str, code: str
+) -> None:
     invitation, org = without_log.invite("dan"), InMemoryOrg()
     without_log.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
     messages = {
@@ -83,7 +83,7 @@ def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, met
     assert without_log.writer.head is None
 
 
-def test_no_job_is_admitted_before_the_founding(without_log: GrpcOrg) -> None:
+def test_no_ci_job_is_admitted_before_the_organization_is_created(without_log: GrpcOrg) -> None:
     admit = without_log.job_admission = AsyncMock()
     assert error_of(call_raw_rpc, without_log, "RequestReleaseForJob", b"").code == "job.closed"
     admit.assert_not_called()

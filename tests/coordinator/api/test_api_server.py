@@ -16,7 +16,7 @@ from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 
 @pytest.mark.slow
-def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(postgresql_url: str) -> None:
+def test_a_standby_refuses_rpcs_until_the_writer_stops_and_then_serves_them(postgresql_url: str) -> None:
     with GrpcOrg(postgresql_url) as first, GrpcOrg(postgresql_url, founded=False) as standby:
         assert error_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
         transport = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
@@ -34,7 +34,7 @@ def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(
             )
 
 
-def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:
+def test_shutdown_ends_waiting_rpcs_with_a_closing_error(served: GrpcOrg) -> None:
     transport, state = served.link("dan"), served.state
     with ThreadPoolExecutor() as pool:
         page = pool.submit(transport.read_log, state.policy.log.origin, state.size, wait_seconds=60)
@@ -44,7 +44,7 @@ def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:
     assert not served.api.is_alive
 
 
-def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: GrpcOrg) -> None:
+def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(served: GrpcOrg) -> None:
     shown = [TLS]
 
     def server(listen: str) -> ApiServer:

@@ -14,7 +14,7 @@ from tests.kernel.results import OK, answer
 
 
 @pytest.mark.slow
-def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
+def test_every_rpc_requires_a_token_and_an_invitation_token_allows_only_enrollment(served: GrpcOrg) -> None:
     codes = {method: error_of(call_raw_rpc, served, method, b"", ()).code for method in METHODS}
     assert codes == dict.fromkeys(METHODS, "caller.token") | {"RequestReleaseForJob": "job.closed"}
     token = ((AUTH_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
@@ -27,7 +27,7 @@ def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) ->
     assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"", token).code == "job.closed"
 
 
-def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
+def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(served: GrpcOrg) -> None:
     true, other = (
         AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory")
     )
@@ -46,7 +46,7 @@ def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: G
     assert {error.facts["status"] for error in errors} == {"UNAUTHENTICATED"}
 
 
-def test_nothing_older_than_tls_1_3_is_spoken(served: GrpcOrg) -> None:
+def test_the_server_refuses_tls_versions_before_1_3(served: GrpcOrg) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.maximum_version = ssl.TLSVersion.TLSv1_2
@@ -68,14 +68,14 @@ def test_nothing_older_than_tls_1_3_is_spoken(served: GrpcOrg) -> None:
         ("unix:", "unix:"),
     ],
 )
-def test_strangers_are_counted_by_their_address_or_their_households_network(peer: str, network: str) -> None:
+def test_unauthenticated_callers_are_grouped_by_ipv4_address_or_ipv6_prefix(peer: str, network: str) -> None:
     assert network_of(peer) == network
 
 
 @pytest.mark.parametrize(
     ("name", "allowed"), [("carol", {"ReadLog", "GetPendingChanges", "SubmitProposal"}), ("dan", set())]
 )
-def test_a_blocked_agent_can_only_sign_policies_and_only_if_it_is_in_the_root(
+def test_a_blocked_signer_can_only_sign_policies_and_only_as_a_policy_administrator(
     served: GrpcOrg, name: str, allowed: set[str]
 ) -> None:
     served.block(name, "alice bob")
@@ -84,7 +84,7 @@ def test_a_blocked_agent_can_only_sign_policies_and_only_if_it_is_in_the_root(
     assert answers == {method: OK if method in allowed else "key.blocked" for method in METHODS}
 
 
-def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
+def test_a_blocked_administrators_log_read_is_not_recorded_as_a_witness_position(
     served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     served.block("carol", "alice bob")

@@ -10,7 +10,7 @@ from coordinator.process.limits import Limits
 from quorumseal.errors import QuorumsealError
 
 
-def test_work_outlives_a_caller_who_hangs_up_and_its_error_is_not_logged(
+def test_work_continues_after_its_caller_disconnects_and_its_error_is_not_logged(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     work = Future[None]()

@@ -70,7 +70,7 @@ def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: A
 
 
 @pytest.mark.slow
-def test_a_message_over_the_limit_is_not_read_and_none_may_swell(served: GrpcOrg) -> None:
+def test_oversized_and_compressed_messages_are_refused(served: GrpcOrg) -> None:
     padded = wire.SubmitStatementRequest(attachments=[bytes(MAX_MESSAGE_BYTES)]).SerializeToString()
     call: Any = served.channel().unary_unary(f"/{SERVICE}/SubmitStatement")
     assert call.future(padded, 30, token_of("dan")).code() is grpc.StatusCode.RESOURCE_EXHAUSTED
@@ -79,7 +79,7 @@ def test_a_message_over_the_limit_is_not_read_and_none_may_swell(served: GrpcOrg
 
 
 @pytest.mark.slow
-def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served: GrpcOrg) -> None:
+def test_corrupted_messages_cause_no_internal_error_or_log_entry_in_any_rpc(served: GrpcOrg) -> None:
     chance, size = random.Random(1), served.state.size
     whole = wire.SubmitStatementRequest(
         statement=write_envelope(sign(served.draft(), "rita"))
@@ -94,7 +94,7 @@ def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served
     assert served.state.size == size
 
 
-def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
+def test_internal_errors_reveal_no_details_and_the_application_log_omits_request_content(
     served: GrpcOrg, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     caplog.set_level(logging.INFO)
@@ -113,7 +113,7 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
 
 
 @pytest.mark.slow
-def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path: Path) -> None:
+def test_a_member_who_sends_only_headers_exhausts_only_their_own_rpc_limit(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), calls=16 * 6) as served:
         silent = open_silent_calls(served, 6, token_of("dan"))
         eventually(lambda: served.api.calls_in_progress == 6)
@@ -125,14 +125,14 @@ def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path:
         assert served.link("dan").read_log(None, 0).entries
 
 
-def test_a_call_whose_message_does_not_come_is_ended(tmp_path: Path) -> None:
+def test_an_rpc_times_out_if_its_message_never_arrives(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as served:
         (silent,) = open_silent_calls(served, 1, token_of("dan"))
         assert silent.details().startswith("coordinator.busy: ")
 
 
 @pytest.mark.slow
-def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) -> None:
+def test_a_flood_of_unauthenticated_rpcs_does_not_lock_out_members(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), calls=16, auth_failure_seconds=600) as served:
         strangers: list[Any] = []
         for _ in range(5):
@@ -143,7 +143,9 @@ def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) 
 
 
 @pytest.mark.slow
-def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unread_responses_are_limited_for_each_caller(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file, made = Attachment(data=bytes(2 << 20)), []
     with GrpcOrg(str(tmp_path / "database"), call_seconds=3) as served:
         draft = served.draft(evidence=(Evidence(name="large", attachment=file.digest),))
@@ -162,7 +164,7 @@ def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: p
 
 
 @pytest.mark.slow
-def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
+def test_a_caller_who_disconnects_cannot_queue_more_work_than_their_concurrency_limit(
     served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     is_free = threading.Event()

@@ -30,7 +30,7 @@ def shape_of_message(kind: Descriptor | None) -> object:
     return {field.name: shape_of_message(field.message_type) for field in kind.fields}
 
 
-def test_the_message_has_the_fields_that_json_prints() -> None:
+def test_the_protobuf_release_record_has_the_same_fields_as_the_json_record() -> None:
     assert shape_of_message(wire.ReleaseRecord.DESCRIPTOR) == shape_of_value(ReleaseRecord)
 
 

@@ -26,7 +26,7 @@ def test_only_members_reach_a_service_and_only_with_small_messages(served: GrpcO
     assert error_of(served.link("bob").call_add_on, "echo", bytes(1 << 20)).code == "limit.size"
 
 
-def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_stops(served: GrpcOrg) -> None:
+def test_a_waiting_rpc_ends_on_a_response_a_timeout_or_a_coordinator_shutdown(served: GrpcOrg) -> None:
     answers: list[Future[bytes]] = []
 
     def wait(_: AddOnCall) -> Future[bytes]:

@@ -30,7 +30,7 @@ def evidence(*files: Attachment) -> tuple[Evidence, ...]:
     )
 
 
-def test_a_release_goes_from_its_request_to_its_bundle(database_url: str) -> None:
+def test_a_release_can_be_requested_approved_and_fetched_as_a_bundle_over_grpc(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
         asked, dan = served.approve(served.submit_request()), served.link("dan")
         assert error_of(dan.get_published, asked.digest).code == "status.missing"
@@ -42,7 +42,7 @@ def test_a_release_goes_from_its_request_to_its_bundle(database_url: str) -> Non
         assert (len(page.entries), page.is_last) == (served.state.size, True)
 
 
-def test_a_statement_may_come_again_and_by_a_colleague(served: GrpcOrg) -> None:
+def test_submitting_a_statement_is_idempotent_and_any_member_can_relay_it(served: GrpcOrg) -> None:
     envelope = sign(served.draft(), "rita")
     served.link("dan").submit(envelope, ())
     size = served.state.size
@@ -50,7 +50,7 @@ def test_a_statement_may_come_again_and_by_a_colleague(served: GrpcOrg) -> None:
     assert (served.state.size, len(served.state.open_ceremonies)) == (size, 1)
 
 
-def test_a_error_of_the_rules_arrives_with_its_facts(served: GrpcOrg) -> None:
+def test_a_rule_error_reaches_the_client_with_its_code_and_facts(served: GrpcOrg) -> None:
     served.submit_request()
     error = error_of(served.submit_request)
     assert (error.code, error.facts) == ("request.open_exists", {"release": "widget@1.0"})
@@ -71,7 +71,7 @@ HALVES = attached(MAX_ATTACHED_BYTES // 2), attached(MAX_ATTACHED_BYTES // 2 + 1
         (REASON, HALVES, (REASON, *HALVES), "attachment.too_large"),
     ],
 )
-def test_a_statement_with_the_wrong_attachments_leaves_nothing(
+def test_a_statement_with_the_wrong_attachments_is_refused_and_nothing_is_stored(
     served: GrpcOrg,
     reason: Attachment,
     files: tuple[Attachment, ...],
@@ -85,7 +85,9 @@ def test_a_statement_with_the_wrong_attachments_leaves_nothing(
 
 
 @pytest.mark.slow
-def test_the_largest_attachments_come_back_whole_among_unknown_ones(served: GrpcOrg) -> None:
+def test_maximum_size_attachments_are_returned_intact_and_unknown_digests_are_skipped(
+    served: GrpcOrg,
+) -> None:
     files = [attached(7 << 20), attached(8 << 20), *(attached(SALT_BYTES + size) for size in range(30))]
     served.link("rita").submit(sign(served.draft(evidence=evidence(*files)), "rita"), files)
     unknown = [attached(size, b"?").digest for size in range(100)]
@@ -93,7 +95,7 @@ def test_the_largest_attachments_come_back_whole_among_unknown_ones(served: Grpc
     assert found == {attachment.digest: attachment for attachment in files}
 
 
-def test_a_quota_is_one_signers_own_and_stops_no_veto(tmp_path: Path) -> None:
+def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), attached_bytes_per_day=250_000) as served:
         transport, file = served.link("dan"), attached(125_000)
 
@@ -113,7 +115,7 @@ def test_a_quota_is_one_signers_own_and_stops_no_veto(tmp_path: Path) -> None:
         assert asked.digest not in served.state.open_ceremonies
 
 
-def test_a_reader_waits_for_news_without_a_thread_or_a_turn(served: GrpcOrg) -> None:
+def test_long_polling_the_log_uses_no_server_thread_or_concurrency_slot(served: GrpcOrg) -> None:
     origin, size, links = served.state.policy.log.origin, served.state.size, [served.link("rita")] * 8
     assert links[0].read_log(origin, size, wait_seconds=0.01).entries == ()
     with ThreadPoolExecutor(len(links)) as pool:
@@ -125,18 +127,18 @@ def test_a_reader_waits_for_news_without_a_thread_or_a_turn(served: GrpcOrg) -> 
         assert [len(future.result(30).entries) for future in pages] == [1] * len(links)
 
 
-def test_a_reader_who_is_ahead_learns_it_without_waiting(served: GrpcOrg) -> None:
+def test_reading_past_the_end_of_the_log_returns_the_checkpoint_without_waiting(served: GrpcOrg) -> None:
     page = served.link("dan").read_log(served.state.policy.log.origin, 2**64 - 1, wait_seconds=60)
     assert (page.start, page.entries, bool(page.checkpoint)) == (served.state.size, (), True)
 
 
-def test_the_policy_comes_with_its_roots(served: GrpcOrg) -> None:
+def test_get_policy_returns_the_signed_policy_and_its_root_chain(served: GrpcOrg) -> None:
     answer = wire.GetPolicyResponse.FromString(call_raw_rpc(served, "GetPolicy", b""))
     assert (*map(read_envelope, answer.roots),) == served.state.signed.roots
     assert read_envelope(answer.policy) == served.state.signed.policy
 
 
-def test_a_newer_agents_veto_arrives_with_its_reason(served: GrpcOrg) -> None:
+def test_a_veto_with_unknown_note_fields_is_accepted_with_its_reason(served: GrpcOrg) -> None:
     request, reason, transport = served.submit_request(), attached(100), served.link("carol")
     notes: dict[str, Any] = {"reason": reason.digest, "future_field": request.digest}
     veto = Rejection(

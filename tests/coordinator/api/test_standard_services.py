@@ -80,7 +80,7 @@ def test_a_watcher_is_told_when_the_coordinator_stops(served: GrpcOrg) -> None:
     assert [change.status for change in changes] == [NOT_SERVING]
 
 
-def test_a_health_check_does_not_wait_for_a_strangers_message(served: GrpcOrg) -> None:
+def test_a_health_check_does_not_wait_for_an_unauthenticated_callers_message(served: GrpcOrg) -> None:
     call: Any = served.channel().stream_unary(f"/{HEALTH_SERVICE}/Check")
     assert HealthCheckResponse.FromString(call(silence(served), timeout=60)).status == SERVING
 
@@ -94,7 +94,7 @@ def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("calls", "allowed"), [(32, 2), (Limits().calls, MAX_HEALTH_CALLS_PER_NETWORK)])
-def test_watchers_beyond_the_limits_wait_like_other_strangers(
+def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated_callers(
     tmp_path: Path, calls: int, allowed: int
 ) -> None:
     with GrpcOrg(str(tmp_path / "database"), calls=calls, auth_failure_seconds=600) as served:

@@ -63,7 +63,7 @@ def test_the_grpcurl_examples_in_the_documentation_work(team: ProcessOrg) -> Non
 
 
 @pytest.mark.deep  # Compiling the probe takes a minute.
-def test_a_stock_health_probe_tells_a_serving_coordinator_from_a_standby(
+def test_a_standard_health_probe_distinguishes_a_serving_coordinator_from_a_standby(
     postgresql_url: str, tmp_path: Path
 ) -> None:
     program = shutil.which("grpc-health-probe")
@@ -89,7 +89,7 @@ def test_a_stock_health_probe_tells_a_serving_coordinator_from_a_standby(
         assert probe(standby) == (4, 'service unhealthy (responded with "NOT_SERVING")')
 
 
-def test_stubs_from_stock_protoc_work_in_one_process_with_the_installed_package(
+def test_stubs_from_standard_protoc_work_in_one_process_with_the_installed_package(
     served: GrpcOrg, tmp_path: Path
 ) -> None:
     """The stubs come from a changed copy of the file, because a user's copy can be of another version."""

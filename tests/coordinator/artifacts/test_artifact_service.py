@@ -292,7 +292,7 @@ def test_a_partial_upload_is_deleted_after_a_day(org: GrpcOrg, hours: int, is_ke
     assert partial.exists() is is_kept
 
 
-def test_an_old_release_cannot_be_restored(org: GrpcOrg) -> None:
+def test_files_of_a_release_past_its_retention_cannot_be_uploaded_again(org: GrpcOrg) -> None:
     restart(org, keep_days=0)
     releases = []
     for version in "123":
@@ -343,7 +343,7 @@ def upload_list(org: GrpcOrg, content: bytes, by: str = "alice") -> str | None:
     return code_of(lambda: upload_artifact(org.link(by), "", sha256(content).digest(), "upload"))
 
 
-def test_only_an_administrator_uploads_a_list_and_only_if_a_policy_names_it(org: GrpcOrg) -> None:
+def test_only_an_administrator_uploads_a_shipped_list_and_only_if_a_policy_names_it(org: GrpcOrg) -> None:
     assert upload_list(org, LARGE) == "storage.unnamed"
     propose_list(org, LARGE)
     assert upload_list(org, LARGE, by="dan") == "storage.not_allowed"
@@ -352,7 +352,7 @@ def test_only_an_administrator_uploads_a_list_and_only_if_a_policy_names_it(org:
     assert upload_list(org, LARGE) is download(org, LARGE, by="bob") is None
 
 
-def test_a_list_is_kept_from_its_proposal_until_a_policy_replaces_it(org: GrpcOrg) -> None:
+def test_a_shipped_list_is_kept_from_its_proposal_until_a_policy_replaces_it(org: GrpcOrg) -> None:
     propose_list(org, b"first")
     assert upload_list(org, b"first") is None
     restart(org)
@@ -368,14 +368,14 @@ def test_a_list_is_kept_from_its_proposal_until_a_policy_replaces_it(org: GrpcOr
     assert (upload_list(org, b"second"), download(org, b"first")) == (None, "storage.missing")
 
 
-def test_an_administrator_cannot_fill_the_disk_with_the_lists_of_evicted_proposals(org: GrpcOrg) -> None:
+def test_shipped_lists_of_evicted_proposals_are_deleted_so_they_cannot_fill_the_disk(org: GrpcOrg) -> None:
     for number in range(2 * MAX_PROPOSALS_PER_CALLER):
         propose_list(org, bytes([number]))
         assert upload_list(org, bytes([number])) is None
     assert bytes_on_disk(org) == MAX_PROPOSALS_PER_CALLER
 
 
-def test_an_auditor_downloads_only_the_list_of_the_active_policy(org: GrpcOrg) -> None:
+def test_an_auditor_can_download_only_the_shipped_list_of_the_active_policy(org: GrpcOrg) -> None:
     invitation = org.invite("erin", auditor=True)
     org.link(invitation.key).enroll(enrollment_of("erin", invitation.key, key=None))
     propose_list(org, b"list", by="alice bob")

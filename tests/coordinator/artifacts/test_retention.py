@@ -43,7 +43,7 @@ def test_revoked_and_break_glass_releases_do_not_displace_a_baseline() -> None:
     assert kept(ApprovedFiles(90 * DAY), org, 91) == "12"
 
 
-def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_deadline() -> None:
+def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_timeout() -> None:
     org = InMemoryOrg()
     deadline = org.ceremony_state_of(org.submit_request()).deadline
     org.change()
@@ -51,7 +51,7 @@ def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_deadli
     assert find_unapproved(org.state, org.store, at=deadline) == {}
 
 
-def test_a_start_reads_no_commits_from_long_before_the_retention_period(
+def test_startup_reads_no_commit_entries_from_long_before_the_retention_period(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     org, commits = InMemoryOrg(), list[StoredEntry]()

@@ -44,7 +44,7 @@ def restore_while_carol_is_away(team: ProcessOrg) -> None:
     assert "is waiting for its witnesses" in refused.text
 
 
-def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss_return(
+def test_a_log_export_does_not_replace_an_absent_witness_and_a_new_log_survives_their_return(
     team: ProcessOrg,
 ) -> None:
     restore_while_carol_is_away(team)
@@ -92,7 +92,7 @@ def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_ma
     assert "must be submitted again" in run_operator_command("coordinator restore --new-log --no-status").text
 
 
-def test_a_witness_is_left_out_of_one_wait_only() -> None:
+def test_skipping_a_witness_applies_to_one_restore_only() -> None:
     set_up_with_log()
     run_operator_command("coordinator backup first")
     assert run_operator_command("coordinator restore first --no-status --without carol --json").json[
@@ -109,7 +109,7 @@ def test_a_witness_is_left_out_of_one_wait_only() -> None:
     ]
 
 
-def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(team: ProcessOrg) -> None:
+def test_a_confirmation_by_a_stolen_witness_key_does_not_count_for_its_replacement(team: ProcessOrg) -> None:
     team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
     theft = datetime.now(UTC).isoformat()
     team.run("alice", "key block carol --reason stolen --yes")
@@ -227,7 +227,7 @@ def lose_a_revocation_behind_a_stale_status_file() -> None:
     settings().high_water_mark.unlink()
 
 
-def test_a_failed_comparison_stops_a_running_coordinator_until_the_entries_are_back() -> None:
+def test_a_status_file_ahead_of_the_database_stops_the_coordinator_until_entries_are_restored() -> None:
     lose_a_revocation_behind_a_stale_status_file()
     run_operator_command(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
     with running(settings()) as coordinator:
@@ -260,7 +260,7 @@ def test_an_unverifiable_file_does_not_cancel_the_proof_in_a_real_status_file() 
     assert "a published status file contains" in run_operator_command("doctor", exit_code=3).text
 
 
-def test_a_failed_comparison_withdraws_the_proposal_for_a_new_log() -> None:
+def test_a_status_file_ahead_of_the_database_withdraws_the_proposal_for_a_new_log() -> None:
     lose_a_revocation_behind_a_stale_status_file()
     run_operator_command("coordinator restore before stale.json --new-log")
     assert "a new log is waiting" in run_operator_command("doctor", exit_code=3).text
@@ -287,7 +287,7 @@ def test_a_status_file_that_cannot_be_verified_is_refused() -> None:
 
 
 @pytest.mark.parametrize("words", ["--data-dir empty", "--new-log --data-dir empty", "--database new.db"])
-def test_a_new_directory_or_database_needs_a_file(words: str) -> None:
+def test_restoring_to_a_new_directory_or_database_requires_a_source_file(words: str) -> None:
     set_up_with_log()
     assert run_operator_command(f"coordinator restore {words}", exit_code=2).code == "usage.arguments"
     assert not Path("empty").exists()

@@ -29,7 +29,7 @@ def complaints(*, exit_code: int) -> list[str]:
 
 
 @pytest.mark.slow
-def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
+def test_doctor_passes_only_while_the_coordinator_is_running() -> None:
     set_up_with_log()
     with running(settings()):
         assert complaints(exit_code=0) == []
@@ -53,32 +53,32 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
         (lambda: add_setting("color = 1"), "color is not a known field"),
     ],
 )
-def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> None:
+def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], says: str) -> None:
     set_up()
     mishap()
     assert sum(says in complaint for complaint in complaints(exit_code=3)) == 1
 
 
-def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
+def test_doctor_suggests_restore_when_the_database_is_missing() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
     assert "coordinator restore FILE" in run_operator_command("doctor", exit_code=3).out.splitlines()[-1]
 
 
-def test_unreadable_settings_are_a_fault() -> None:
+def test_doctor_reports_unreadable_policy_settings_as_a_fault() -> None:
     org = set_up_with_log()
     org.change_by_newer_version()
     run_operator_command(f"coordinator restore {copy_log(org, 'newer.transfer')}")
     assert sum("cannot read the policy's settings" in says for says in complaints(exit_code=3)) == 1
 
 
-def test_another_program_on_its_port_is_named() -> None:
+def test_doctor_reports_a_listen_port_that_is_already_in_use() -> None:
     with socket.create_server(("127.0.0.1", port_of(set_up().listen))):
         assert "Address already in use" in complaints(exit_code=3)[-2]
 
 
 @pytest.mark.slow
-def test_an_address_that_does_not_lead_to_it_is_a_warning() -> None:
+def test_doctor_warns_if_the_public_address_is_unreachable() -> None:
     set_up_with_log()
     change_setting(settings().directory, "address", "127.0.0.1:1")
     with running(settings()):
@@ -93,7 +93,7 @@ def test_the_advice_before_a_command_ends_in_one_colon() -> None:
     assert "::" not in run_operator_command("doctor", exit_code=3).out
 
 
-def test_a_directory_that_lacks_the_proposed_key_is_told_so_before_the_root_signs() -> None:
+def test_doctor_reports_a_missing_key_for_a_proposed_log_key_rotation() -> None:
     set_up_with_log()
     run_operator_command("coordinator rotate-key")
     assert "This coordinator does not have the proposed log key" not in complaints(exit_code=3)
@@ -101,7 +101,7 @@ def test_a_directory_that_lacks_the_proposed_key_is_told_so_before_the_root_sign
     assert "This coordinator does not have the proposed log key" in complaints(exit_code=3)
 
 
-def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:
+def test_doctor_lists_the_searched_directories_if_it_finds_no_agent_or_coordinator() -> None:
     assert (
         f"No agent or coordinator was found in {DIRECTORY} or "
         in run_operator_command("doctor", exit_code=2).text

@@ -26,7 +26,7 @@ def files() -> dict[Path, bytes]:
     return {path: path.read_bytes() if path.is_file() else b"" for path in Path().rglob("*")}
 
 
-def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
+def test_init_prints_a_join_command_for_each_signer_and_ends_with_the_run_command() -> None:
     shown = run_operator_command(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
     invited = [
         read_invitation(invitation_text)
@@ -51,7 +51,7 @@ def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinato
         ("--listen 10.0.0.1:9000", "10.0.0.1:9000", "10.0.0.1:9000"),
     ],
 )
-def test_it_listens_where_its_address_leads_and_says_if_only_this_machine_gets_there(
+def test_init_derives_the_listen_address_and_says_when_it_is_loopback_only(
     options: str, address: str, listen: str
 ) -> None:
     shown = run_operator_command(f"{INIT} {options}").text
@@ -59,7 +59,7 @@ def test_it_listens_where_its_address_leads_and_says_if_only_this_machine_gets_t
     assert ("only from this computer" in shown) == address.startswith(("127.", "localhost"))
 
 
-def test_only_its_owner_can_read_the_directory() -> None:
+def test_only_the_owner_can_read_the_new_data_directory() -> None:
     set_up()
     assert {path.stat().st_mode & 0o077 for path in files()} == {0}
 
@@ -94,13 +94,13 @@ def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> Non
     assert files() == {}
 
 
-def test_a_directory_that_was_there_keeps_its_files_after_a_failure_and_gains_none() -> None:
+def test_a_failed_init_leaves_an_existing_directory_unchanged() -> None:
     Path("notes.txt").write_text("mine")
     run_operator_command(f"{INIT} --data-dir . --database postgresql://acme@127.0.0.1:1/acme", exit_code=3)
     assert files() == {Path("notes.txt"): b"mine"}
 
 
-def test_nothing_is_overwritten() -> None:
+def test_init_refuses_to_overwrite_an_existing_data_directory() -> None:
     set_up()
     before = files()
     assert run_operator_command(INIT, exit_code=2).code == "usage.exists"
@@ -110,7 +110,7 @@ def test_nothing_is_overwritten() -> None:
     assert len(files()) == len(before) - 1
 
 
-def test_a_database_is_not_taken_from_another_coordinator(database_url: str) -> None:
+def test_init_refuses_a_database_that_another_coordinator_uses(database_url: str) -> None:
     set_up(f"--database {database_url}")
     assert (
         run_operator_command(f"{INIT} --database {database_url} --data-dir second", exit_code=2).code
@@ -119,7 +119,7 @@ def test_a_database_is_not_taken_from_another_coordinator(database_url: str) -> 
     assert os.listdir() == [DIRECTORY.name]  # noqa: PTH208
 
 
-def test_a_policy_file_names_the_founders_and_must_be_this_organizations() -> None:
+def test_init_invites_the_signers_in_a_policy_file_and_refuses_another_organizations_file() -> None:
     set_up()
     Path("own.toml").write_text((DIRECTORY / "policy.toml").read_text().replace("carol", "dan"))
     assert (
@@ -132,7 +132,7 @@ def test_a_policy_file_names_the_founders_and_must_be_this_organizations() -> No
     assert list(invited) == ["alice", "bob", "dan"]
 
 
-def test_before_the_founding_only_those_in_the_directories_policy_file_are_invited_to_sign() -> None:
+def test_during_initial_setup_only_people_in_the_policy_file_can_be_invited_as_signers() -> None:
     set_up()
     refused = run_operator_command(f"coordinator invite dan --data-dir {DIRECTORY}", exit_code=2)
     assert refused.err.endswith(f"quorumseal coordinator invite dan --data-dir {DIRECTORY}\n")
@@ -146,7 +146,7 @@ def test_before_the_founding_only_those_in_the_directories_policy_file_are_invit
     )
 
 
-def test_only_an_invitation_that_stands_can_be_withdrawn() -> None:
+def test_an_invitation_cannot_be_withdrawn_twice() -> None:
     set_up_with_log()
     run_operator_command("coordinator invite erin")
     run_operator_command("coordinator invite erin --withdraw")

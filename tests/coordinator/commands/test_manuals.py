@@ -35,7 +35,7 @@ def test_the_reference_lists_exactly_the_settings_of_the_core() -> None:
 
 
 @pytest.mark.parametrize("table", COORDINATOR_TABLES)
-def test_the_reference_lists_every_setting_that_an_add_on_accepts(table: str) -> None:
+def test_the_reference_lists_every_setting_that_an_optional_service_accepts(table: str) -> None:
     source = "".join(path.read_text() for path in (ROOT / "quorumseal_addons" / table).glob("*.py"))
     accepted = re.findall(r'"(\w+)"', "".join(re.findall(r"(?:require_known\(|_EMAIL_KEYS:).*", source)))
     assert documented(f"`[{table}]`")
@@ -59,7 +59,7 @@ def test_the_reference_lists_exactly_the_metrics_that_exist() -> None:
 
 
 @pytest.mark.slow
-def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: ProcessOrg) -> None:
+def test_a_lost_server_is_restored_from_its_keys_an_old_backup_and_a_log_export(team: ProcessOrg) -> None:
     directory = team.create_organization().computer(OPERATOR) / DIRECTORY
     team.run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
@@ -88,7 +88,7 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
 
 
 @pytest.mark.slow
-def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
+def test_after_a_move_to_postgresql_a_copy_of_the_data_directory_runs_as_a_standby(
     team: ProcessOrg, postgresql_url: str
 ) -> None:
     second = free_address()
@@ -121,7 +121,7 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
 
 
 @pytest.mark.slow
-def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_is_gone(
+def test_a_break_glass_release_verifies_with_the_old_trust_file_after_the_coordinator_is_lost(
     team: ProcessOrg,
 ) -> None:
     set_up()

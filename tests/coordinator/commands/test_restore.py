@@ -67,7 +67,7 @@ def take_another_key(_: InMemoryOrg) -> None:
         (take_another_key, "coordinator.log_key", "restore FILE status.json --new-log"),
     ],
 )
-def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
+def test_startup_refuses_an_unusable_database_and_suggests_the_command_that_fixes_it(
     mishap: Callable[[InMemoryOrg], None], code: str, helps: str
 ) -> None:
     mishap(set_up_with_log())
@@ -78,7 +78,7 @@ def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_h
     assert command == (helps and f"quorumseal coordinator {helps} --data-dir {DIRECTORY}")
 
 
-def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: str) -> None:
+def test_restoring_a_backup_behind_the_high_water_mark_requires_a_log_export(database_url: str) -> None:
     org = set_up_with_log(f"--database {database_url}")
     run_operator_command("coordinator backup monday")
     go_on_without_the_database(org)
@@ -103,7 +103,7 @@ def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, p
 
 
 @pytest.mark.slow
-def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresql_url: str) -> None:
+def test_a_standby_refuses_the_old_database_after_a_move(postgresql_url: str) -> None:
     set_up_with_log(f"--database {postgresql_url}")
     with closing(Storage(postgresql_url, "acme")) as former:
         assert find_rollback(former, None) is None
@@ -111,7 +111,7 @@ def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresq
         assert "restored or moved" in str(find_rollback(former, None))
 
 
-def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_postgresql_driver_error_shows_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "psycopg", None)
     refused = run_operator_command(
         f"coordinator init acme {THREE} --database postgresql://alice@db.acme.example/a", exit_code=2
@@ -119,7 +119,7 @@ def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch
     assert "pipx install --force" in refused.err
 
 
-def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> None:
+def test_restore_refuses_a_log_signed_by_another_key_even_into_an_empty_database() -> None:
     set_up()
     refused = run_operator_command(
         f"coordinator restore {copy_log(org_of_yesterday(), 'forged')}", exit_code=3
@@ -166,7 +166,7 @@ def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_directory_left", [True, False])
-def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_directory_left: bool) -> None:
+def test_a_new_log_can_start_without_the_old_log_key_or_the_latest_entries(is_directory_left: bool) -> None:
     if is_directory_left:
         go_on_without_the_database(set_up_with_log())
         (DIRECTORY / "log.key").unlink()
@@ -185,7 +185,9 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_directory
         )
 
 
-def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     org = set_up_with_log()
     monkeypatch.setattr("coordinator.server.monitoring_server._MAX_SECONDS", 0.01)
     with socket.create_server(("127.0.0.1", 0)) as silent:

@@ -68,7 +68,9 @@ def test_at_a_terminal_the_user_gives_the_last_approval_and_the_rejection(
 
 
 @pytest.mark.slow
-def test_a_terminal_that_is_closed_in_the_middle_leaves_nothing(team: ProcessOrg, temporary: Path) -> None:
+def test_closing_the_terminal_during_the_demo_leaves_no_files_or_processes(
+    team: ProcessOrg, temporary: Path
+) -> None:
     process = team.spawn("you", "try --yes", start_new_session=True)
     assert process.stdout is not None
     assert any("join" in line for line in process.stdout)

@@ -50,7 +50,7 @@ def tab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
             yield ChromiumTab(context.new_page())
 
 
-def test_every_page_fits_and_meets_wcag_as_far_as_a_program_can_tell(
+def test_every_page_fits_the_viewport_and_passes_automated_wcag_checks(
     month: DashboardHarness, tab: Tab, count: Callable[..., int]
 ) -> None:
     looks: list[tuple[int, ColorScheme]] = [(320, "dark"), (1280, "light")]
@@ -77,7 +77,7 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
             assert "window.ran" in page.inner_text("main")
 
 
-def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(tab: Tab) -> None:
+def test_a_page_updates_live_copies_its_command_and_blocks_html_injection(tab: Tab) -> None:
     org = OrgWithFindings(at=FOUNDED)
     asked = org.submit_request()
     with showing(org) as pages:
@@ -94,7 +94,7 @@ def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(ta
         assert "TrustedHTML" in refusal or "Sink type mismatch" in refusal  # The second text is Firefox's.
 
 
-def test_a_packs_pages_open_as_files_with_their_style(
+def test_audit_pack_pages_open_from_disk_with_their_stylesheet(
     tab: Tab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

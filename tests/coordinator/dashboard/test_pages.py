@@ -65,11 +65,13 @@ from tests.harness.publishers import with_targets
         ("/releases.csv", "widget@2.0,approved,no,alice carol,1,425"),
     ],
 )
-def test_a_page_says_what_happened(month: DashboardHarness, path: str, said: str) -> None:
+def test_each_page_shows_the_expected_text_for_a_month_of_activity(
+    month: DashboardHarness, path: str, said: str
+) -> None:
     assert said in month.get(path).text
 
 
-def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_release() -> None:
+def test_pending_obligations_and_exceptions_are_labeled_on_the_pages() -> None:
     scanned = (need("engineering"), need("security", 1, "scan"))
     rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
     demo = replace(SETTINGS, drill=True)
@@ -110,7 +112,7 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
             assert [phrase for phrase in texts if phrase not in text] == [], text
 
 
-def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
+def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -> None:
     org = OrgWithFindings(at=FOUNDED)
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, FAILED))
@@ -136,7 +138,7 @@ def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
     assert text.count("(renewed)") == 1
 
 
-def test_quotes_are_shown_only_behind_a_sign_in_and_approval_links_never() -> None:
+def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_never_shown() -> None:
     org = OrgWithFindings(at=FOUNDED)
     asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
     for behind_sign_in in (False, True):
@@ -146,7 +148,7 @@ def test_quotes_are_shown_only_behind_a_sign_in_and_approval_links_never() -> No
         assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, False)
 
 
-def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> None:
+def test_hostile_text_is_escaped_and_adds_no_html_elements() -> None:
     def elements(texts: tuple[str, ...]) -> tuple[list[str], str]:
         with showing(org_that_says(texts), behind_sign_in=True) as pages:
             html = "".join(pages.get(path).html for path in HOSTILE_PATHS)
@@ -169,21 +171,21 @@ def test_a_long_text_is_cut_and_says_so() -> None:
 
 
 @pytest.mark.slow
-def test_every_link_leads_somewhere_of_ours_and_no_page_tells_of_the_server(month: DashboardHarness) -> None:
+def test_every_link_resolves_and_no_page_has_inline_code_or_server_paths(month: DashboardHarness) -> None:
     html = "".join(month.get(path).html for path in PATHS)
     for link in set(re.findall(r'(?:href|src|action)="([^"#][^"]*)"', html)):
         assert month.get(link).status == 200, link
     assert not re.search(rf"`|⟨|<style|style=|<script>|{re.escape(str(Path.cwd()))}", html)
 
 
-def test_a_bundle_is_a_file_to_keep(month: DashboardHarness) -> None:
+def test_a_bundle_is_served_as_a_download_and_a_missing_one_is_a_404(month: DashboardHarness) -> None:
     bundle = month.get("/releases/widget/2.0/bundle")
     assert bundle.headers["Content-Disposition"].startswith("attachment")
     assert json.loads(bundle.html)
     assert month.get("/releases/widget/2.4/bundle").status == 404
 
 
-def test_a_month_that_is_too_long_gets_no_totals_and_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_month_with_too_many_releases_shows_no_totals_or_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coordinator.dashboard.queries.MAX_RELEASES", 3)
     with showing(busy_month()) as pages:
         releases, audit = pages.get("/releases").text, pages.get("/audit").text

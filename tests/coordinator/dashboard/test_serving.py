@@ -42,7 +42,7 @@ def settings_of(text: str, directory: Path) -> DashboardSettings | None:
         "port = 1",
     ],
 )
-def test_settings_that_would_expose_the_pages_or_mislead_are_refused(table: str, tmp_path: Path) -> None:
+def test_unsafe_or_invalid_dashboard_settings_are_refused(table: str, tmp_path: Path) -> None:
     with pytest.raises(UserFacingError):
         settings_of(f"[dashboard]\n{table}", tmp_path)
 
@@ -55,19 +55,19 @@ def test_settings_that_would_expose_the_pages_or_mislead_are_refused(table: str,
         (f'{PROXY}listen = "[::]:80"', "audit.acme.example"),
     ],
 )
-def test_the_address_that_is_printed_is_answered(table: str, host: str, tmp_path: Path) -> None:
+def test_allowed_hosts_are_loopback_and_the_configured_host(table: str, host: str, tmp_path: Path) -> None:
     settings = settings_of(f"[dashboard]\n{table}", tmp_path)
     assert settings is not None
     assert settings.hosts == {"localhost", "127.0.0.1", "::1", host}
 
 
-def test_without_the_table_nothing_is_served(tmp_path: Path) -> None:
+def test_the_dashboard_is_disabled_without_its_settings_table(tmp_path: Path) -> None:
     assert settings_of("", tmp_path) is None
     host: Any = SimpleNamespace(settings_file=tmp_path / "coordinator.toml")
     service.serve(host, threading.Event())
 
 
-def test_a_page_that_was_led_here_by_another_name_gets_nothing(month: DashboardHarness) -> None:
+def test_a_request_with_an_unknown_host_header_is_refused(month: DashboardHarness) -> None:
     assert month.get("/releases", Host="evil.example", X_Forwarded_Host="localhost").status == 421
     assert month.get("/releases", Host="audit.acme.example").status == 200
 
@@ -87,7 +87,7 @@ def test_a_page_that_was_led_here_by_another_name_gets_nothing(month: DashboardH
         ("GET", "/search?find=%00+%ed%a0%80%3Cscript%3E", 200),
     ],
 )
-def test_only_reading_is_let_in_and_every_answer_has_the_headers(
+def test_only_read_methods_are_allowed_and_every_response_has_the_security_headers(
     month: DashboardHarness, method: str, path: str, status: int
 ) -> None:
     answer = month.get(path, method)
@@ -104,7 +104,7 @@ def test_only_reading_is_let_in_and_every_answer_has_the_headers(
 @pytest.mark.parametrize(
     "error", [OSError("/var/lib/secret"), QuorumsealError("storage.failed", path="/var/lib/secret")]
 )
-def test_an_unforeseen_error_is_shown_without_its_reason(
+def test_an_internal_error_is_logged_and_its_details_are_not_shown(
     month: DashboardHarness,
     error: Exception,
     monkeypatch: pytest.MonkeyPatch,
@@ -118,7 +118,9 @@ def test_an_unforeseen_error_is_shown_without_its_reason(
     assert (answer.status, "secret" in answer.html, "Traceback" in caplog.text) == (500, False, True)
 
 
-def test_pages_that_take_too_long_or_are_too_many_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rendering_reports_busy_after_a_timeout_or_when_its_queue_is_full(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     for name, value in {"MAX_WAITING_PAGES": 0, "MAX_PAGE_SECONDS": 0.01}.items():
         monkeypatch.setattr(f"coordinator.dashboard.render_pool.{name}", value)
 
@@ -185,7 +187,7 @@ def test_every_thread_that_a_flood_reaches_is_budgeted_and_pages_share_one_conne
     eventually(lambda: any(thread.name == "dashboard" for thread in set(budgeted)))  # The event loop.
 
 
-def test_three_hundred_half_sent_requests_keep_no_reader_from_the_pages(month: DashboardHarness) -> None:
+def test_three_hundred_stalled_requests_do_not_block_the_dashboard(month: DashboardHarness) -> None:
     with ExitStack() as opened:
         for _ in range(300):
             opened.enter_context(socket.create_connection(("127.0.0.1", month.port))).sendall(
@@ -196,7 +198,7 @@ def test_three_hundred_half_sent_requests_keep_no_reader_from_the_pages(month: D
 
 @pytest.mark.slow
 @pytest.mark.parametrize("sent", [b"G", b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"])
-def test_who_sends_byte_by_byte_or_takes_no_answers_loses_the_connection(
+def test_a_client_that_trickles_bytes_or_never_reads_is_disconnected(
     sent: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def answer(scope: Any, receive: Any, send: Any) -> None:
@@ -211,7 +213,7 @@ def test_who_sends_byte_by_byte_or_takes_no_answers_loses_the_connection(
             eventually(lambda: caller.sendall(sent), "the server to disconnect", pause=0.02)
 
 
-def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Path) -> None:
+def test_the_unix_socket_has_mode_660_and_only_a_stale_one_is_replaced(tmp_path: Path) -> None:
     path, app = tmp_path / "pages.sock", PlainTextResponse("")
     with socket.socket(socket.AF_UNIX) as killed:
         killed.bind(str(path))
@@ -223,7 +225,7 @@ def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Pat
     assert not path.exists()
 
 
-def test_a_file_that_is_named_as_the_socket_is_not_removed(tmp_path: Path) -> None:
+def test_a_regular_file_at_the_socket_path_is_not_removed(tmp_path: Path) -> None:
     (path := tmp_path / "coordinator.db").write_text("the log")
     with pytest.raises(UserFacingError, match="in use"):
         server.DashboardServer(str(path), PlainTextResponse(""))

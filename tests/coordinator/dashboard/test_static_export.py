@@ -22,7 +22,7 @@ def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return f"audit export pack --log {hand_over(org)}"
 
 
-def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str) -> None:
+def test_audit_pack_pages_have_no_scripts_and_a_modified_page_is_detected(export: str) -> None:
     assert "pack/pages/index.html" in run(export).out
     pages = {path.name: path.read_text() for path in Path("pack/pages").glob("*.html")}
     assert "Approved with warnings <span>1" in pages["index.html"]
@@ -35,7 +35,7 @@ def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str
     assert "pages/index.html does not match the log" in run(CHECK).text
 
 
-def test_without_this_add_on_a_pack_has_no_pages_and_none_pass_unchecked(
+def test_without_the_dashboard_module_a_pack_has_no_pages_and_one_with_pages_is_refused(
     export: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run(export)

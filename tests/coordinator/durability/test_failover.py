@@ -276,7 +276,7 @@ def test_a_writer_needs_no_new_connection_to_keep_serving(
         is_over.set()
 
 
-def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
+def test_a_coordinator_that_detects_a_rollback_at_startup_records_it_for_standbys(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise, a standby that has seen less would continue the shortened log."""
@@ -309,7 +309,7 @@ def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
 
 
 @on_postgresql
-def test_a_full_vacuum_is_not_a_restore(db_org: DatabaseOrg) -> None:
+def test_vacuum_full_is_not_mistaken_for_a_database_restore(db_org: DatabaseOrg) -> None:
     db_org.stop()
     with psycopg.connect(db_org.database, autocommit=True) as admin:
         admin.execute("VACUUM FULL identity")
@@ -439,7 +439,7 @@ def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:
             run_operator_command("doctor")
 
 
-def test_doctor_judges_the_replication_that_it_can_see(cluster: Cluster) -> None:
+def test_doctor_reports_asynchronous_synchronous_and_disconnected_replication(cluster: Cluster) -> None:
     set_up_with_log(f"--database {cluster.url}")
     with running(settings()):
         assert "PostgreSQL replicates asynchronously" in run_operator_command("doctor").text

@@ -113,7 +113,7 @@ def count_statements(agent: Agent) -> Counter[bytes]:
     return Counter(canonical_json(entry.body) for entry in entries if entry.type is EntryType.STATEMENT)
 
 
-def test_no_mishap_loses_or_doubles_what_was_acknowledged(
+def test_kills_freezes_and_restarts_never_lose_or_duplicate_an_acknowledged_statement(
     site: CoordinatorCluster, count: Callable[..., int]
 ) -> None:
     site.start()

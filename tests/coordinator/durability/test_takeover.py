@@ -20,7 +20,9 @@ FATES = {"killed": signal.SIGKILL, "stopped": signal.SIGTERM, "frozen": signal.S
 
 @pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)
 @pytest.mark.parametrize("fate", FATES)
-def test_a_standby_goes_on_where_the_writer_was(site: CoordinatorCluster, fate: str) -> None:
+def test_a_standby_continues_an_open_request_after_the_writer_fails(
+    site: CoordinatorCluster, fate: str
+) -> None:
     site.start()
     transport, asked = site.link("alice"), site.draft("2.0")
     eventually(lambda: is_acknowledged(transport, sign(asked, "rita")))

@@ -31,7 +31,7 @@ def stored_size(site: CoordinatorCluster) -> int:
     [*(("sqlite", hours) for hours in (5, -5, YEARS, -YEARS)), ("postgresql", YEARS)],
     indirect=["database_url"],
 )
-def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(
+def test_a_wrong_or_jumping_clock_stops_writes_and_causes_no_request_timeout(
     site: CoordinatorCluster, hours: int
 ) -> None:
     set_clock(site.team, timedelta(0))

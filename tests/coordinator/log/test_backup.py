@@ -23,7 +23,7 @@ def backup(db_org: DatabaseOrg, tmp_path: Path) -> Path:
     return tmp_path / "backup"
 
 
-def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as_a_file(
+def test_a_backup_of_either_database_is_one_private_file_that_restores_to_sqlite(
     db_org: DatabaseOrg, backup: Path, tmp_path: Path
 ) -> None:
     assert [path.stat().st_mode & 0o777 for path in tmp_path.glob("*backup*")] == [0o600]
@@ -37,14 +37,16 @@ def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_backup_takes_a_log_to_postgresql(db_org: DatabaseOrg, backup: Path, postgresql_url: str) -> None:
+def test_a_backup_can_be_restored_into_postgresql(
+    db_org: DatabaseOrg, backup: Path, postgresql_url: str
+) -> None:
     assert restore_backup(postgresql_url, backup, "acme") == (db_org.head, None)
     assert restore_backup(postgresql_url, backup, "acme")[1] == "schema before_1 of the database"
     with closing(Storage(postgresql_url, "acme")) as storage, storage.reading() as transaction:
         assert load_head(transaction) == db_org.head
 
 
-def test_nothing_is_restored_beneath_a_running_coordinator(db_org: DatabaseOrg, backup: Path) -> None:
+def test_restore_is_refused_while_a_coordinator_is_running(db_org: DatabaseOrg, backup: Path) -> None:
     with refuses("coordinator.running"):
         restore_backup(db_org.database, backup, "acme")
     db_org.release("2.0")
@@ -83,7 +85,7 @@ def change(statement: str) -> Callable[[Path], object]:
         (change("DELETE FROM labels"), "coordinator.incomplete"),
     ],
 )
-def test_a_bad_backup_replaces_nothing(
+def test_an_unusable_backup_is_refused_and_leaves_the_database_unchanged(
     db_org: DatabaseOrg, backup: Path, harm: Callable[[Path], object], code: str, tmp_path: Path
 ) -> None:
     db_org.stop()

@@ -20,14 +20,14 @@ def loaded(file: Path) -> HighWaterMark:
     return mark
 
 
-def test_the_last_checkpoint_counts_though_it_is_the_small_one_of_a_next_log(tmp_path: Path) -> None:
+def test_the_mark_keeps_the_latest_checkpoint_even_if_a_new_log_makes_it_smaller(tmp_path: Path) -> None:
     for reached in (checkpoint(8), checkpoint(9), checkpoint(1, "acme.example/log2")):
         loaded(tmp_path / "mark").raise_to(reached)
         assert loaded(tmp_path / "mark").reached == reached
 
 
 @pytest.mark.parametrize("last", [2, 3])
-def test_after_half_a_write_the_one_before_counts(tmp_path: Path, last: int) -> None:
+def test_a_torn_write_falls_back_to_the_previous_checkpoint(tmp_path: Path, last: int) -> None:
     file = tmp_path / "mark"
     for size in range(1, last + 1):
         loaded(file).raise_to(checkpoint(size))
@@ -35,7 +35,7 @@ def test_after_half_a_write_the_one_before_counts(tmp_path: Path, last: int) -> 
     assert loaded(file).reached == checkpoint(last - 1)
 
 
-def test_a_file_that_is_no_mark_is_refused_and_an_empty_one_knows_nothing(tmp_path: Path) -> None:
+def test_a_damaged_mark_file_is_refused_and_an_empty_one_has_no_checkpoint(tmp_path: Path) -> None:
     (tmp_path / "mark").touch()
     assert loaded(tmp_path / "mark").reached is None
     (tmp_path / "mark").write_text("something else")

@@ -43,7 +43,7 @@ def pages(source: DatabaseOrg) -> list[LogPage]:
     return pages
 
 
-def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
+def test_import_restores_all_logs_and_attachments_and_is_idempotent(
     empty: Storage, source: DatabaseOrg, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.log.log_import._ENTRIES_PER_WRITE", 3)
@@ -56,7 +56,7 @@ def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
         assert transaction.attachments([TEXT.digest])
 
 
-def test_a_checkpoint_may_come_on_a_page_of_its_own(
+def test_import_accepts_a_checkpoint_on_a_page_without_entries(
     empty: Storage, source: DatabaseOrg, pages: list[LogPage]
 ) -> None:
     split = [
@@ -86,7 +86,7 @@ HARMS: dict[str, tuple[str, Callable[[LogPage, LogPage], list[LogPage]]]] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("harm", HARMS)
-def test_a_bad_transfer_leaves_nothing(
+def test_an_invalid_transfer_file_is_refused_and_nothing_is_imported(
     empty: Storage, source: InMemoryOrg, pages: list[LogPage], harm: str
 ) -> None:
     code, change = HARMS[harm]

@@ -11,7 +11,7 @@ from tests.harness.in_memory_org import witnessed_log
 FIRST, SECOND = "log.acme.example/1", "log.acme.example/2"
 
 
-def test_the_tail_comes_from_memory_as_the_database_would_give_it(db_org: DatabaseOrg) -> None:
+def test_cached_pages_of_recent_entries_match_the_pages_from_the_database(db_org: DatabaseOrg) -> None:
     db_org.release()
     cold = LogReader(db_org.writer.storage)
     cold.follow(db_org.head)
@@ -42,7 +42,7 @@ def test_pages_are_bounded_and_only_the_last_of_each_log_has_its_checkpoint(
         assert used <= value or len(page.entries) == 1
 
 
-def test_whoever_is_ahead_gets_the_next_log_or_the_signed_end(db_org: DatabaseOrg) -> None:
+def test_reading_past_the_end_returns_the_next_log_or_the_latest_checkpoint(db_org: DatabaseOrg) -> None:
     db_org.change(log=witnessed_log(origin=SECOND))
     following = db_org.writer.reader.read_page(FIRST, 99)
     assert (following.origin, following.start, len(following.entries)) == (SECOND, 0, 2)

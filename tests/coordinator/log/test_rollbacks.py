@@ -52,7 +52,9 @@ def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, size)
 
 
-def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseOrg) -> None:
+def test_a_database_behind_the_high_water_mark_refuses_writes_until_the_entries_are_imported(
+    db_org: DatabaseOrg,
+) -> None:
     replica = roll_back(db_org, in_place=True)
     with refuses("log.rewound", "it has 2 entries, but the high-water mark has seen 8"):
         db_org.submit_request(version="2.0")
@@ -64,13 +66,15 @@ def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseO
     db_org.check_stored()
 
 
-def test_not_even_time_writes_into_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
+def test_timers_append_no_entries_to_a_rolled_back_log(db_org: DatabaseOrg) -> None:
     roll_back(db_org)
     db_org.wait(2 * DAY)
     assert db_org.head.state.size == 2
 
 
-def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db_org: DatabaseOrg) -> None:
+def test_a_members_checkpoint_reveals_a_rollback_without_the_mark_and_it_survives_a_restart(
+    db_org: DatabaseOrg,
+) -> None:
     replica = roll_back(db_org, loses_mark=True, in_place=True)
     with refuses("log.rewound", "a member has seen 8"):
         db_org.writer.cosign(db_org.checkpoint()).result(MAX_WAIT_SECONDS)
@@ -82,7 +86,7 @@ def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db
     db_org.release("2.0")
 
 
-def test_only_the_logs_own_key_can_stop_it(db_org: DatabaseOrg) -> None:
+def test_an_old_or_forged_checkpoint_does_not_trigger_rollback_detection(db_org: DatabaseOrg) -> None:
     earlier = db_org.cosignature("bob")
     db_org.release()
     db_org.writer.cosign(earlier).result(MAX_WAIT_SECONDS)
@@ -93,7 +97,7 @@ def test_only_the_logs_own_key_can_stop_it(db_org: DatabaseOrg) -> None:
     db_org.release("2.0")
 
 
-def test_a_second_history_ends_a_log_and_the_next_one_goes_on(db_org: DatabaseOrg) -> None:
+def test_a_split_view_stops_writes_until_a_new_log_starts(db_org: DatabaseOrg) -> None:
     with refuses("log.rewound", "two histories"):
         db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result(
             MAX_WAIT_SECONDS
@@ -105,7 +109,9 @@ def test_a_second_history_ends_a_log_and_the_next_one_goes_on(db_org: DatabaseOr
     db_org.release()
 
 
-def test_a_log_that_was_lost_whole_is_not_begun_again(db_org: DatabaseOrg, tmp_path: Path) -> None:
+def test_a_log_that_is_missing_after_a_restore_cannot_be_started_a_second_time(
+    db_org: DatabaseOrg, tmp_path: Path
+) -> None:
     proposal = db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
     write_backup(db_org.database, tmp_path / "backup", "acme")
     db_org.adopt(proposal)
@@ -116,7 +122,7 @@ def test_a_log_that_was_lost_whole_is_not_begun_again(db_org: DatabaseOrg, tmp_p
         db_org.adopt(proposal)
 
 
-def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_more(
+def test_a_restored_database_without_a_high_water_mark_waits_for_its_witnesses(
     db_org: DatabaseOrg,
 ) -> None:
     roll_back(db_org, loses_mark=True)
@@ -132,7 +138,7 @@ def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_mor
     assert not db_org.writer.obstacles()
 
 
-def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_threshold(
+def test_a_restored_database_waits_for_every_witness_regardless_of_the_threshold(
     db_org: DatabaseOrg,
 ) -> None:
     db_org.change(log=witnessed_log(threshold=2))
@@ -143,7 +149,9 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
         db_org.submit_request(version="2.0")
 
 
-def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg, tmp_path: Path) -> None:
+def test_witness_confirmations_survive_a_restart_but_not_a_second_restore(
+    db_org: DatabaseOrg, tmp_path: Path
+) -> None:
     roll_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
@@ -160,7 +168,7 @@ def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg,
         db_org.submit_request(version="2.0")
 
 
-def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(
+def test_a_high_water_mark_restored_with_its_database_does_not_skip_the_wait_for_witnesses(
     db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
     write_backup(db_org.database, tmp_path / "backup", "acme")
@@ -175,13 +183,17 @@ def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_nothing_is_founded_beside_the_mark_of_a_lost_database(db_org: DatabaseOrg, tmp_path: Path) -> None:
+def test_an_empty_database_is_refused_if_a_high_water_mark_already_exists(
+    db_org: DatabaseOrg, tmp_path: Path
+) -> None:
     db_org.stop()
     with refuses("log.rewound", "does not contain the log"):
         DatabaseOrg(str(tmp_path / "empty.db"), tmp_path)
 
 
-def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(db_org: DatabaseOrg) -> None:
+def test_an_entry_is_not_acknowledged_or_served_until_the_high_water_mark_is_written(
+    db_org: DatabaseOrg,
+) -> None:
     db_org.mark.unlink()
     db_org.mark.mkdir()
     with refuses("coordinator.cannot_write", "high-water mark"):

@@ -61,7 +61,7 @@ def older(db_org: DatabaseOrg) -> str:
     return db_org.database
 
 
-def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of_a_new_database(
+def test_an_interrupted_upgrade_changes_nothing_and_a_retry_produces_the_current_schema(
     db_org: DatabaseOrg, older: str, tmp_path: Path
 ) -> None:
     before = rows_of(older)
@@ -94,9 +94,7 @@ def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of
     db_org.release("2.0")
 
 
-def test_an_older_database_is_backed_up_as_it_is_and_restored_as_this_version(
-    older: str, tmp_path: Path
-) -> None:
+def test_an_older_database_is_backed_up_unchanged_and_upgraded_on_restore(older: str, tmp_path: Path) -> None:
     head = write_backup(older, tmp_path / "backup", "acme")
     kept = (tmp_path / "backup").read_bytes()
     assert read_version(older, "acme") == 1
@@ -116,7 +114,9 @@ def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older:
     assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (1, [])
 
 
-def test_nothing_is_upgraded_beneath_an_older_coordinator_or_standby(older: str, tmp_path: Path) -> None:
+def test_an_upgrade_is_refused_while_an_older_coordinator_or_standby_is_running(
+    older: str, tmp_path: Path
+) -> None:
     with closing(Engines(older)) as engines:
         if engines.file is not None:
             with os.fdopen(lock_file(engines.file)), refuses("coordinator.running"):
@@ -130,7 +130,7 @@ def test_nothing_is_upgraded_beneath_an_older_coordinator_or_standby(older: str,
     assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (1, [])
 
 
-def test_a_process_that_slept_through_an_upgrade_neither_reads_nor_writes(
+def test_a_running_process_refuses_reads_and_writes_after_a_newer_version_upgrades_the_schema(
     database_url: str, tmp_path: Path
 ) -> None:
     with closing(Storage(database_url, "acme", create=True)) as storage:

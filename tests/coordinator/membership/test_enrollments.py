@@ -27,7 +27,7 @@ def may_call(served: GrpcOrg, who: str) -> bool:
     return served.api._membership.find_caller(secret(f"{who}/witness").public.raw) is not None
 
 
-def test_an_invitation_lets_one_newcomer_in(database_url: str) -> None:
+def test_an_invitation_enrolls_only_one_new_signer(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
         invitation = served.invite("erin")
         assert fetch_certificate(invitation.address, invitation.fingerprint) == TLS.certificate
@@ -51,7 +51,7 @@ def withdraw_erin(served: GrpcOrg) -> None:
 
 
 @pytest.mark.parametrize("end", [withdraw_erin, lambda served: served.invite("erin")])
-def test_withdrawing_or_inviting_again_ends_an_invitation_and_what_it_enrolled(
+def test_withdrawing_or_replacing_an_invitation_invalidates_it_and_its_enrollment(
     served: GrpcOrg, end: Callable[[GrpcOrg], object]
 ) -> None:
     invitation = served.invite("erin", auditor=True)
@@ -89,7 +89,7 @@ def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
         ({"agent_key": "dan/witness"}, "key.taken"),
     ],
 )
-def test_an_enrollment_that_does_not_fit_leaves_its_invitation_usable(
+def test_a_refused_enrollment_leaves_its_invitation_usable(
     served: GrpcOrg, changes: dict[str, Any], code: str
 ) -> None:
     invitation, transport = served.invite("erin"), served.link("dan")
@@ -99,12 +99,16 @@ def test_an_enrollment_that_does_not_fit_leaves_its_invitation_usable(
 
 
 @pytest.mark.parametrize("voucher", ["alice", "dan/witness", "mallory"])
-def test_only_a_signers_own_signing_key_vouches_for_their_next(served: GrpcOrg, voucher: str) -> None:
+def test_only_a_signers_own_signing_key_can_authorize_their_replacement_key(
+    served: GrpcOrg, voucher: str
+) -> None:
     error = error_of(served.link("dan").enroll, enrollment_of("dan/2", secret(voucher)))
     assert error.code == "enrollment.voucher"
 
 
-def test_a_thief_keeps_no_door_open_and_a_block_ends_what_the_key_vouched_for(served: GrpcOrg) -> None:
+def test_an_enrollment_is_invalidated_when_it_is_replaced_or_its_authorizing_key_is_blocked(
+    served: GrpcOrg,
+) -> None:
     transport = served.link("dan")
     transport.enroll(enrollment_of("carol/1", secret("carol"), agent_key="carol/witness"))
     transport.enroll(enrollment_of("carol/2", secret("carol")))
@@ -116,7 +120,9 @@ def test_a_thief_keeps_no_door_open_and_a_block_ends_what_the_key_vouched_for(se
     assert error_of(transport.enroll, enrollment_of("carol/3", secret("carol"))).code == "key.blocked"
 
 
-def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(served: GrpcOrg) -> None:
+def test_the_second_block_vote_activates_an_invitation_and_a_third_does_not_replace_it(
+    served: GrpcOrg,
+) -> None:
     transport = served.link("rita")
     for name in "alice", "bob", "dan":
         served.block("carol", name, invitation=key(f"{name}/invitation"))
@@ -135,7 +141,7 @@ def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(serve
     assert (may_call(served, "carol/2"), may_call(served, "carol/false")) == (True, False)
 
 
-def test_one_may_enroll_ones_own_key_again_and_only_what_is_new_waits_for_a_policy(served: GrpcOrg) -> None:
+def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(served: GrpcOrg) -> None:
     transport = served.link("rita")
     transport.enroll(enrollment_of("dan", served.invite("dan").key))
     assert enrolled(served) == []
@@ -143,7 +149,7 @@ def test_one_may_enroll_ones_own_key_again_and_only_what_is_new_waits_for_a_poli
     assert (enrolled(served), may_call(served, "dan/2")) == ([("dan", key("dan"))], True)
 
 
-def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enrollment(served: GrpcOrg) -> None:
+def test_a_removed_signer_cannot_regain_access_by_replaying_their_enrollment(served: GrpcOrg) -> None:
     transport, invitation = served.link("dan"), served.invite("erin")
     transport.enroll(enrollment_of("erin", invitation.key))
     transport.put_proposal(served.propose(expires=now() + DAY))
@@ -161,7 +167,7 @@ def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enroll
 
 
 @pytest.mark.slow
-def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_more(served: GrpcOrg) -> None:
+def test_withdrawing_an_invitation_also_refuses_the_invitees_waiting_rpc(served: GrpcOrg) -> None:
     served.link("dan").enroll(enrollment_of("erin", served.invite("erin").key))
     erin, origin = served.link("erin"), served.state.policy.log.origin
     with ThreadPoolExecutor() as pool:
@@ -174,7 +180,9 @@ def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])
-def test_what_a_stolen_key_has_sponsored_ends_with_that_key(served: GrpcOrg, is_replaced: bool) -> None:
+def test_an_enrollment_is_dropped_when_its_sponsors_key_is_blocked_or_replaced(
+    served: GrpcOrg, is_replaced: bool
+) -> None:
     served.block("carol", "alice dan", invitation=key("thief/invitation"))
     served.link("rita").enroll(enrollment_of("carol/false", secret("thief/invitation")))
     assert may_call(served, "carol/false")

@@ -35,7 +35,7 @@ def kept(transport: Transport) -> list[str]:
 
 
 @pytest.mark.slow
-def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_have_signed(
+def test_the_first_policy_is_drafted_once_all_have_enrolled_and_adopted_once_all_have_signed(
     tmp_path: Path,
 ) -> None:
     roles = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
@@ -66,7 +66,7 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
         assert (pending.proposals, pending.enrollments, pending.invited) == ((), (), ())
 
 
-def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: GrpcOrg) -> None:
+def test_proposal_signatures_accumulate_and_adoption_discards_competing_proposals(served: GrpcOrg) -> None:
     transport, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
     transport.put_proposal(proposal)
     transport.put_proposal(served.propose("carol", expires=now() + 2 * DAY))
@@ -77,14 +77,18 @@ def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: GrpcOrg
     assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
-def test_nobody_spoils_a_kept_proposal_by_sending_its_policy_with_other_parts(served: GrpcOrg) -> None:
+def test_resubmitting_a_policy_with_a_different_root_does_not_alter_the_stored_proposal(
+    served: GrpcOrg,
+) -> None:
     transport, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
     transport.put_proposal(proposal)
     transport.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
     assert transport.get_pending().proposals == (proposal,)
 
 
-def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_here(served: GrpcOrg) -> None:
+def test_a_proposal_needs_a_current_administrators_signature_and_an_available_log_key(
+    served: GrpcOrg,
+) -> None:
     transport, state = served.link("dan"), served.state
     own_root = replace(
         ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
@@ -108,7 +112,9 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) ->
     }
 
 
-def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(served: GrpcOrg) -> None:
+def test_a_proposal_survives_a_block_of_its_only_signer_and_is_removed_when_it_expires(
+    served: GrpcOrg,
+) -> None:
     transport, proposal = served.link("dan"), served.propose("carol")
     transport.put_proposal(proposal)
     served.block("carol", "alice bob")
@@ -127,7 +133,7 @@ def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(s
     assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
-def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served: GrpcOrg) -> None:
+def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(served: GrpcOrg) -> None:
     transport, draft = served.link("dan"), served.propose("", log=witnessed_log(by="log/2"))
     with served.storage.writing() as transaction:
         put_drafted(transaction, served.propose(""), at=now())
@@ -139,7 +145,7 @@ def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served:
     assert served.state.policy.log.key == key("log/2")
 
 
-def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signature(served: GrpcOrg) -> None:
+def test_the_first_sender_cannot_evict_a_proposal_that_a_colleague_has_also_signed(served: GrpcOrg) -> None:
     alice, state = served.link("alice"), served.state
     root = replace(ROOT, previous=state.root.digest, signers=ROOT.signers[1:])
     foreseen = proposal_of(served.propose("").policy, root, "alice", state)
@@ -152,12 +158,12 @@ def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signatu
     assert served.state.policy.digest == foreseen.policy.digest
 
 
-def test_no_signature_of_a_proposal_is_verified_before_its_size(served: GrpcOrg) -> None:
+def test_a_proposals_size_is_checked_before_its_signatures(served: GrpcOrg) -> None:
     large = served.propose("", notes={"long": "x" * (1 << 20)})
     assert error_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
 
 
-def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_announcement(
+def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_adopted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     roles, known = {"alice": {"engineering"}, "bob": {"security"}}, list[bool]()

@@ -34,14 +34,14 @@ def objection(clock: LogClock, head: datetime | None = None) -> str:
     return str(clock.find_error(head) or clock.find_unconfirmed_error() or "")
 
 
-def test_a_clock_may_lag_behind_the_newest_entry_only_by_the_skew() -> None:
+def test_the_clock_may_lag_the_newest_entry_by_at_most_the_allowed_skew() -> None:
     clock = Time(NOW).clock()
     assert not objection(clock, NOW + SKEW)
     assert "according to the newest log entry" in objection(clock, NOW + SKEW + MOMENT)
 
 
 @pytest.mark.parametrize("off", [YEAR, -YEAR, SKEW + MINUTE + MOMENT, -SKEW - MOMENT])
-def test_a_wrong_clock_alone_dates_nothing_and_goes_on_once_it_is_set(off: timedelta) -> None:
+def test_a_wrong_clock_blocks_writes_until_it_is_corrected_and_a_caller_confirms_it(off: timedelta) -> None:
     time = Time(NOW + off)
     clock = time.clock(agreed=False)
     assert "has not been confirmed by any caller" in objection(clock)
@@ -53,7 +53,7 @@ def test_a_wrong_clock_alone_dates_nothing_and_goes_on_once_it_is_set(off: timed
 
 
 @far_off
-def test_one_caller_with_a_wrong_clock_neither_ends_anything_nor_stops_the_others(off: timedelta) -> None:
+def test_one_caller_with_a_wrong_clock_does_not_undo_another_callers_confirmation(off: timedelta) -> None:
     clock = Time(NOW).clock(agreed=False)
     clock.compare_with_caller(NOW + off)
     assert objection(clock)
@@ -63,7 +63,9 @@ def test_one_caller_with_a_wrong_clock_neither_ends_anything_nor_stops_the_other
 
 
 @far_off
-def test_a_clock_that_was_set_writes_nothing_until_it_is_right_or_another_agrees(off: timedelta) -> None:
+def test_a_clock_jump_blocks_writes_until_it_is_undone_or_a_caller_confirms_the_new_time(
+    off: timedelta,
+) -> None:
     time = Time(NOW)
     clock = time.clock()
     time.pass_by(timedelta(days=3))
@@ -78,7 +80,7 @@ def test_a_clock_that_was_set_writes_nothing_until_it_is_right_or_another_agrees
 
 
 @far_off
-def test_a_member_whose_clock_is_as_wrong_as_one_that_was_set_outvotes_no_others(off: timedelta) -> None:
+def test_one_caller_cannot_confirm_a_clock_jump_while_others_disagree(off: timedelta) -> None:
     time = Time(NOW)
     clock = time.clock()
     time.now += off
@@ -93,7 +95,7 @@ def test_a_member_whose_clock_is_as_wrong_as_one_that_was_set_outvotes_no_others
 
 
 @far_off
-def test_nothing_is_written_while_clock_and_database_differ(off: timedelta) -> None:
+def test_writes_are_blocked_while_the_clock_differs_from_the_database_clock(off: timedelta) -> None:
     clock = Time(NOW).clock()
     clock.compare_with_database(lambda: NOW + off)
     assert not clock.is_near_database
@@ -102,7 +104,7 @@ def test_nothing_is_written_while_clock_and_database_differ(off: timedelta) -> N
     assert not objection(clock)
 
 
-def test_a_database_that_answers_late_has_no_wrong_clock() -> None:
+def test_a_slow_database_response_is_not_mistaken_for_clock_skew() -> None:
     time = Time(NOW)
     clock = time.clock()
 
@@ -114,13 +116,13 @@ def test_a_database_that_answers_late_has_no_wrong_clock() -> None:
     assert clock.is_near_database
 
 
-def test_a_database_that_agrees_proves_nothing_for_it_may_run_on_the_same_clock() -> None:
+def test_agreement_with_the_database_alone_does_not_confirm_the_clock() -> None:
     clock = Time(NOW).clock(agreed=False)
     clock.compare_with_database(lambda: NOW)
     assert objection(clock)
 
 
-def test_small_steps_ahead_add_up() -> None:
+def test_small_forward_clock_jumps_accumulate_until_they_block_writes() -> None:
     time = Time(NOW)
     clock = time.clock()
     for _ in range(7):

@@ -6,7 +6,7 @@ import pytest
 from coordinator.process.limits import CPU_BURST_SECONDS, CPU_SHARE_PER_CALLER, CpuBudget
 
 
-def test_beyond_one_burst_a_caller_waits_for_what_it_uses_however_long_it_has_rested() -> None:
+def test_idle_time_never_raises_the_cpu_budget_above_one_burst() -> None:
     elapsed = [0.0]
     budget = CpuBudget(lambda: elapsed[0])
     for _ in range(2):
@@ -17,7 +17,7 @@ def test_beyond_one_burst_a_caller_waits_for_what_it_uses_however_long_it_has_re
         elapsed[0] += 86_400
 
 
-def test_a_call_goes_on_only_once_nothing_is_owed() -> None:
+def test_an_rpc_waits_until_the_callers_cpu_budget_has_recovered() -> None:
     elapsed = [0.0]
 
     async def play() -> None:

@@ -16,13 +16,13 @@ def record(message: str, error: Exception | None = None, caller: str = "alice") 
     return made
 
 
-def test_a_line_says_when_what_and_about_whom() -> None:
+def test_a_log_line_includes_the_time_level_message_and_caller() -> None:
     assert TextFormatter().format(record("refused")) == "1970-01-01T00:00:00.000Z ERROR refused caller=alice"
     line = json.loads(JsonFormatter().format(record("refused", QuorumsealError("key.blocked"))))
     assert (line["level"], line["caller"], line["code"]) == ("error", "alice", "key.blocked")
 
 
-def test_foreign_text_cannot_pass_for_a_line_of_ours() -> None:
+def test_untrusted_text_cannot_forge_an_application_log_line() -> None:
     hostile = record(FORGED, ValueError(FORGED), caller=FORGED)
     first, *traceback = TextFormatter().format(hostile).split("\n")
     assert first.isprintable()
@@ -31,6 +31,6 @@ def test_foreign_text_cannot_pass_for_a_line_of_ours() -> None:
     assert JsonFormatter().format(hostile).isprintable()
 
 
-def test_a_line_has_an_end() -> None:
+def test_very_long_log_messages_are_truncated() -> None:
     for formatter in (TextFormatter(), JsonFormatter()):
         assert len(formatter.format(record("x" * 10**6, ValueError("x" * 10**6)))) < 40_000

@@ -10,7 +10,7 @@ from quorumseal.errors import QuorumsealError
 from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
-def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
+def test_a_full_queue_refuses_new_items_and_completes_accepted_ones_in_order() -> None:
     waiting: BatchQueue[str, int] = BatchQueue(3)
     first, gone, last = map(waiting.put, "abc")
     with pytest.raises(QuorumsealError, match="queue is full"):
@@ -24,7 +24,7 @@ def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
     assert waiting.oldest_seconds == 0
 
 
-def test_a_closed_queue_keeps_what_it_took_and_takes_no_more() -> None:
+def test_a_closed_queue_keeps_accepted_items_and_refuses_new_ones() -> None:
     waiting: BatchQueue[str, int] = BatchQueue(3)
     waiting.put("a")
     waiting.close()
@@ -34,7 +34,7 @@ def test_a_closed_queue_keeps_what_it_took_and_takes_no_more() -> None:
 
 
 @pytest.mark.parametrize("error", [QuorumsealError("some.code"), KeyError("a defect")])
-def test_no_error_ends_a_worker_and_closing_waits_for_no_pause(
+def test_a_worker_survives_errors_and_closing_interrupts_its_sleep(
     error: Exception, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.process.threads._PAUSE_AFTER_BUG_SECONDS", 0)

@@ -65,7 +65,7 @@ def test_a_release_is_published_once_it_is_witnessed(db_org: DatabaseOrg, tmp_pa
 
 
 @on_sqlite
-def test_the_status_comes_first_and_after_a_restart_only_what_is_new(
+def test_the_status_file_is_written_first_and_a_restart_writes_only_new_bundles(
     db_org: DatabaseOrg, tmp_path: Path, written: list[str]
 ) -> None:
     for version in ("1.0", "2.0"):
@@ -95,7 +95,7 @@ def test_an_emptied_directory_gets_the_bundles_of_all_logs(
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_directory_that_fails_is_no_place_stops_no_other_and_is_tried_again(
+def test_a_failing_publish_directory_is_retried_and_does_not_block_the_others(
     db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
     (tmp_path / "bad").touch()
@@ -122,7 +122,7 @@ def test_a_revocation_is_in_the_status_before_any_witness_has_seen_it(db_org: Da
 
 
 @on_sqlite
-def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
+def test_the_status_file_is_signed_again_daily_unless_the_log_was_rolled_back(db_org: DatabaseOrg) -> None:
     db_org.release()
     with publishing(db_org) as bundle_writer:
         for _ in range(2):
@@ -136,7 +136,7 @@ def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(db_org: D
 
 @on_sqlite
 @pytest.mark.parametrize(("ahead", "believed"), [(DAY / 4, 0), (3 * DAY, 1), (1000 * DAY, 0)])
-def test_a_clock_that_nobody_has_confirmed_dates_the_status_only_over_a_holiday(
+def test_an_unconfirmed_clock_dates_the_status_file_only_if_it_is_a_few_days_past_the_log(
     db_org: DatabaseOrg, ahead: timedelta, believed: int
 ) -> None:
     db_org.release()

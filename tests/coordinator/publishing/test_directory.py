@@ -11,7 +11,7 @@ from coordinator.publishing.bundle_writer import PublishDirectory
 from quorumseal.errors import UserFacingError
 
 
-def test_a_web_server_can_read_what_a_service_publishes(tmp_path: Path) -> None:
+def test_published_files_are_world_readable_regardless_of_the_umask(tmp_path: Path) -> None:
     before = os.umask(0o077)
     try:
         PublishDirectory(tmp_path / "new").add("bundle", b"bytes")
@@ -20,7 +20,7 @@ def test_a_web_server_can_read_what_a_service_publishes(tmp_path: Path) -> None:
     assert (tmp_path / "new" / "bundle").stat().st_mode & 0o777 == 0o644
 
 
-def test_other_bytes_under_a_name_are_kept_under_another(tmp_path: Path) -> None:
+def test_publishing_different_content_keeps_the_previous_file_under_another_name(tmp_path: Path) -> None:
     for data in (b"first", b"first", b"second", b"second"):
         PublishDirectory(tmp_path).add("bundle", data)
     assert (tmp_path / "bundle").read_bytes() == b"second"
@@ -38,7 +38,7 @@ def test_a_link_is_not_followed_and_a_pipe_is_not_waited_for(tmp_path: Path) -> 
     assert (tmp_path / "secret").read_bytes() == b"secret"
 
 
-def test_a_full_disk_leaves_the_old_file_and_no_draft(
+def test_a_full_disk_leaves_the_old_file_and_no_temporary_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(_: int) -> None:
@@ -52,6 +52,6 @@ def test_a_full_disk_leaves_the_old_file_and_no_draft(
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../up", "in/side", "/root"])
-def test_only_plain_names_are_published(tmp_path: Path, name: str) -> None:
+def test_a_name_that_is_not_a_plain_file_name_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(ValueError, match="not a plain file name"):
         PublishDirectory(tmp_path).add(name, b"bytes")

@@ -29,7 +29,7 @@ def get(coordinator: Coordinator, path: str) -> tuple[int, str]:
         return answer.status, answer.read().decode()
 
 
-def test_metrics_are_served_only_where_the_settings_ask_for_them() -> None:
+def test_metrics_are_served_only_if_enabled_in_the_settings() -> None:
     size = set_up_with_log().state.size
     with running(settings()) as coordinator:
         assert (get(coordinator, "/health")[0], get(coordinator, "/metrics")[0]) == (200, 404)
@@ -40,7 +40,7 @@ def test_metrics_are_served_only_where_the_settings_ask_for_them() -> None:
     assert not any(line.startswith("quorumseal_fault") for line in scraped)
 
 
-def test_a_place_that_takes_no_bundles_is_a_fault_of_health_and_a_metric() -> None:
+def test_an_unwritable_publish_directory_is_reported_in_health_and_metrics() -> None:
     set_up_with_log()
     add_setting('metrics = "127.0.0.1:0"')
     (DIRECTORY / "published").write_text("no directory")
@@ -51,7 +51,7 @@ def test_a_place_that_takes_no_bundles_is_a_fault_of_health_and_a_metric() -> No
         assert f'quorumseal_fault{{code="{fault.code}"}} 1.0' in get(coordinator, "/metrics")[1]
 
 
-def test_another_coordinator_that_has_the_noted_port_by_now_is_not_taken_for_this_one() -> None:
+def test_the_health_check_ignores_another_coordinator_on_the_recorded_port() -> None:
     set_up()
     DIRECTORY.rename("first")
     with running(set_up()):
@@ -60,7 +60,7 @@ def test_another_coordinator_that_has_the_noted_port_by_now_is_not_taken_for_thi
 
 
 @pytest.mark.parametrize("setting", ["listen", "metrics"])
-def test_a_port_that_is_taken_is_refused_and_nothing_stays_open(setting: str) -> None:
+def test_startup_fails_cleanly_if_a_port_is_in_use(setting: str) -> None:
     port = port_of(set_up().listen)
     with socket.create_server(("127.0.0.1", port if setting == "listen" else 0)) as taken:
         if setting == "metrics":
@@ -72,7 +72,7 @@ def test_a_port_that_is_taken_is_refused_and_nothing_stays_open(setting: str) ->
         assert coordinator.is_alive
 
 
-def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
+def test_a_renewed_certificate_is_served_only_once_its_key_is_also_in_place() -> None:
     before, renewed = set_up().tls_certificate.read_text(), make_self_signed(["a.example"])
     with running(settings()) as coordinator:
         place = ("127.0.0.1", port_of(coordinator.listening))
@@ -82,7 +82,7 @@ def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
         assert ssl.get_server_certificate(place) == renewed.certificate.decode()
 
 
-def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
+def test_a_service_can_submit_a_statement_and_read_it_from_the_log() -> None:
     org = set_up_with_log()
     with running(settings()) as coordinator:
         host: AddOnHost = coordinator.host
@@ -94,7 +94,7 @@ def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
             assert list(state.open_ceremonies) == [org.submit(sign(asked, "rita")).digest]
 
 
-def test_systemd_hears_what_it_has_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_readiness_is_sent_to_the_systemd_notify_socket(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind("notify")
         monkeypatch.setenv("NOTIFY_SOCKET", "/proc/self/cwd/notify")

@@ -122,7 +122,7 @@ def test_a_revoked_release_warns_for_a_week_unless_it_is_withdrawn(
     assert "health.not_withdrawn" not in measure(monitor, org)[1]
 
 
-def test_a_manual_target_may_wait(monitor: ProgressMonitor) -> None:
+def test_a_pending_delivery_to_a_manual_target_causes_no_warning(monitor: ProgressMonitor) -> None:
     org = InMemoryOrg(signers=SIGNERS, notes=notes_with(replace(SITE, manual=True)))
     org.release()
     org.wait(DAY)

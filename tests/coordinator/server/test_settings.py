@@ -17,7 +17,7 @@ def write_setting(line: str) -> None:
     add_setting(line)
 
 
-def test_paths_begin_in_the_directory_and_an_add_ons_table_is_left_to_it() -> None:
+def test_paths_are_relative_to_the_data_directory_and_service_tables_are_not_parsed() -> None:
     set_up()
     for line in ('publish_to = ["a", "/srv/b"]', 'database = "sqlite:///x.db"', 'log_format = "json"'):
         write_setting(line)
@@ -48,7 +48,7 @@ def test_paths_begin_in_the_directory_and_an_add_ons_table_is_left_to_it() -> No
         'publish-to = "a"',
     ],
 )
-def test_a_wrong_setting_is_named(line: str) -> None:
+def test_an_invalid_setting_is_named_in_the_error(line: str) -> None:
     set_up()
     write_setting(line)
     with pytest.raises(UserFacingError, match=f"Invalid setting in .*coordinator.toml: .*{line.split()[0]}"):
@@ -56,7 +56,7 @@ def test_a_wrong_setting_is_named(line: str) -> None:
 
 
 @pytest.mark.parametrize("written", ['"log.key"', "'log.key'", '[\n  "a",\n  "b",\n]'])
-def test_a_changed_setting_leaves_comments_and_all_others(written: str) -> None:
+def test_changing_a_setting_preserves_comments_and_other_settings(written: str) -> None:
     set_up()
     write_setting(f"log_key = {written}  # mine")
     before = FILE.read_text()

@@ -24,7 +24,7 @@ def host_of(served: GrpcOrg) -> SubscriberHost:
 
 
 @pytest.mark.slow
-def test_an_outlet_reads_on_from_a_position_and_has_notes_of_its_own(database_url: str) -> None:
+def test_a_subscriber_reads_the_log_from_a_position_and_has_its_own_stored_values(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
         served.submit_request()
         assert [stored.position for stored in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
@@ -34,7 +34,7 @@ def test_an_outlet_reads_on_from_a_position_and_has_notes_of_its_own(database_ur
         assert host_of(served).get_value("registry", "bookmark") is None
 
 
-def test_a_service_that_is_missing_or_crashes_stops_no_other(
+def test_a_missing_or_crashing_service_does_not_stop_other_services(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     stop = threading.Event()
@@ -50,13 +50,13 @@ def test_a_service_that_is_missing_or_crashes_stops_no_other(
     }
 
 
-def test_the_running_log_has_the_command_that_mends_a_trouble(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_logged_service_error_includes_the_command_that_fixes_it(caplog: pytest.LogCaptureFixture) -> None:
     with reporting(Mock(), "signatures"):
         raise UserFacingError("add_on.holders", "bob sleeps", "Holders run:", command="quorumseal agent run")
     assert caplog.messages == ["signatures: bob sleeps. Holders run: quorumseal agent run"]
 
 
-def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
+def test_an_invalid_setting_disables_the_service_and_is_logged_with_its_table(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     def serve(*_: object) -> None:
@@ -70,7 +70,7 @@ def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
     assert "clock.url" in caplog.messages[0]
 
 
-def test_a_misspelt_table_is_not_passed_over(tmp_path: Path) -> None:
+def test_a_misspelled_settings_table_is_refused(tmp_path: Path) -> None:
     (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[dashboard]\n[timestamp]')
     require_known_tables(file, ["dashboard", "timestamp"])
     with pytest.raises(UserFacingError, match=r"\[timestamp\] is not a known table"):

@@ -76,7 +76,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
 
 
 @pytest.mark.slow
-def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_committed(site: Site) -> None:
+def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_revocation(site: Site) -> None:
     first = site.served.approve(site.served.submit_request("1.0"))
     site.work()
     assert site.signed == []
@@ -97,7 +97,7 @@ def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_co
     assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
 
 
-def test_a_release_that_fails_is_named_holds_up_no_other_and_its_half_is_withdrawn(site: Site) -> None:
+def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_revocation(site: Site) -> None:
     site.failing = {"widget@1.0"}
     first, second = site.release("1.0"), site.release("2.0")
     site.work()
@@ -111,7 +111,7 @@ def test_a_release_that_fails_is_named_holds_up_no_other_and_its_half_is_withdra
     assert (site.directories(), site.publisher.obstacles()) == ({"widget@2.0.signatures"}, [])
 
 
-def test_what_failed_is_made_again_and_so_is_what_another_key_must_sign(site: Site) -> None:
+def test_a_failed_export_is_retried_with_the_current_key(site: Site) -> None:
     site.failing = {"widget@1.0"}
     site.release("1.0")
     site.work()
@@ -142,7 +142,7 @@ def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
     assert (site.directories(), site.publisher.obstacles()) == (set(), [])
 
 
-def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
+def test_exported_files_are_restored_to_a_deleted_publish_directory(site: Site) -> None:
     site.release("1.0")
     site.work()
     shutil.rmtree(site.web)
@@ -161,13 +161,13 @@ def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(s
         assert len(site.host.published(request.digest).beside) == count
 
 
-def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:
+def test_a_sidecar_name_with_path_traversal_is_refused_and_writes_nothing(tmp_path: Path) -> None:
     with pytest.raises(FormatError):
         write_sidecars(str(tmp_path), "widget@1.0", [("signatures/../../planted", b"a key")])
     assert not [*tmp_path.iterdir()]
 
 
-def test_a_link_in_a_directories_place_is_replaced_and_not_followed(tmp_path: Path) -> None:
+def test_a_symlink_in_place_of_a_sidecar_directory_is_replaced_and_not_followed(tmp_path: Path) -> None:
     (tmp_path / "dist").mkdir()
     (tmp_path / "dist" / "widget.tgz").write_text("approved")
     (tmp_path / "widget@1.0.signatures").symlink_to("dist")
@@ -179,7 +179,7 @@ def test_a_link_in_a_directories_place_is_replaced_and_not_followed(tmp_path: Pa
 @pytest.mark.parametrize(
     "path", ["signatures/../../widget.tgz", "tar.gz/x", "signatures", "signatures//etc/x"]
 )
-def test_a_coordinator_names_no_file_outside_the_directories_of_add_ons(
+def test_sidecar_paths_outside_the_known_sidecar_directories_are_dropped(
     site: Site, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     asked = site.release("1.0")

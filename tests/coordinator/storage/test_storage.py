@@ -43,7 +43,7 @@ def code_of_opening(database: str, organisation: str = "acme", *, create: bool =
     return refused.value.code
 
 
-def test_it_finds_what_a_store_in_memory_finds_whether_stored_or_only_added(storage: Storage) -> None:
+def test_lookups_match_the_in_memory_store_for_written_and_pending_entries(storage: Storage) -> None:
     model, odd = MemoryStore(), "a label with \0 and \ud800" * 500
     with storage.writing() as transaction:
         for position in range(8):
@@ -61,7 +61,7 @@ def test_it_finds_what_a_store_in_memory_finds_whether_stored_or_only_added(stor
         assert earlier.find("all", before=99) == model.entries[:3]
 
 
-def test_an_attempt_that_raises_leaves_nothing_and_keeps_what_came_before(storage: Storage) -> None:
+def test_a_failed_attempt_rolls_back_only_its_own_changes(storage: Storage) -> None:
     with storage.writing() as transaction:
         transaction.add(note(0), ["all"])
         transaction.kv_put("invitation", "alice", b"first")
@@ -79,7 +79,7 @@ def test_an_attempt_that_raises_leaves_nothing_and_keeps_what_came_before(storag
         assert transaction.attachments([TEXT.digest]) == {}
 
 
-def test_papers_are_replaced_and_removed_and_an_attachment_may_come_twice(storage: Storage) -> None:
+def test_values_can_be_replaced_and_deleted_and_storing_an_attachment_is_idempotent(storage: Storage) -> None:
     for data in (b"first", b"second", None):
         with storage.writing() as transaction:
             transaction.kv_put("invitation", "alice", data)
@@ -90,7 +90,7 @@ def test_papers_are_replaced_and_removed_and_an_attachment_may_come_twice(storag
             assert transaction.attachments([TEXT.digest, "\0"]) == {TEXT.digest: TEXT}
 
 
-def test_entries_follow_only_the_head_that_is_there(storage: Storage) -> None:
+def test_appending_from_a_stale_log_head_raises_a_write_conflict(storage: Storage) -> None:
     with storage.writing() as transaction:
         transaction.add(note(0), [])
         write(transaction)
@@ -101,14 +101,14 @@ def test_entries_follow_only_the_head_that_is_there(storage: Storage) -> None:
             write(stale)
 
 
-def test_a_reader_sees_one_moment(storage: Storage) -> None:
+def test_a_read_transaction_does_not_see_later_writes(storage: Storage) -> None:
     with storage.reading() as reader:
         with storage.writing() as transaction:
             transaction.kv_put("invitation", "alice", b"later")
         assert reader.kv_items("invitation") == {}
 
 
-def test_programs_that_write_take_turns(storage: Storage, database_url: str) -> None:
+def test_concurrent_write_transactions_are_serialized(storage: Storage, database_url: str) -> None:
     def count(_: int) -> None:
         with closing(Storage(database_url, "acme")) as own, own.writing() as transaction:
             transaction.kv_put("tally", "", (transaction.kv_get("tally", "") or b"") + b"|")
@@ -119,7 +119,7 @@ def test_programs_that_write_take_turns(storage: Storage, database_url: str) -> 
         assert transaction.kv_get("tally", "") == b"|" * 8
 
 
-def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> None:
+def test_concurrent_initialization_of_an_empty_database_succeeds(database_url: str) -> None:
     with ThreadPoolExecutor(4) as pool:
         [*pool.map(lambda _: Storage(database_url, "acme", create=True).close(), range(4))]
 
@@ -136,26 +136,30 @@ def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> No
         ("UPDATE head SET entries = 7", "coordinator.incomplete"),
     ],
 )
-def test_a_bad_database_is_refused(storage: Storage, database_url: str, harm: str, code: str) -> None:
+def test_an_incomplete_or_incompatible_database_is_refused(
+    storage: Storage, database_url: str, harm: str, code: str
+) -> None:
     with storage.engines.writing() as connection:
         connection.exec_driver_sql(harm)
     assert code_of_opening(database_url) == code
 
 
 @pytest.mark.slow
-def test_a_dump_whose_keys_have_not_arrived_is_refused(postgresql_url: str) -> None:
+def test_a_partly_restored_dump_without_its_key_constraints_is_refused(postgresql_url: str) -> None:
     with closing(Storage(postgresql_url, "acme", create=True)) as made, made.engines.writing() as connection:
         connection.exec_driver_sql("ALTER TABLE papers DROP CONSTRAINT papers_key")
     assert code_of_opening(postgresql_url) == "coordinator.incomplete"
 
 
 @pytest.mark.slow
-def test_a_postgresql_that_may_forget_commits_is_refused(postgresql_url: str) -> None:
+def test_postgresql_with_synchronous_commit_off_is_refused(postgresql_url: str) -> None:
     forgetful = f"{postgresql_url}?options=-c%20synchronous_commit%3Doff"
     assert code_of_opening(forgetful) == "coordinator.storage_unsafe"
 
 
-def test_nothing_is_made_unless_that_is_asked_for(database_url: str, tmp_path: Path) -> None:
+def test_opening_a_missing_database_does_not_create_it_unless_requested(
+    database_url: str, tmp_path: Path
+) -> None:
     assert code_of_opening(database_url, create=False) == "coordinator.no_database"
     assert not [*tmp_path.iterdir()]
 
@@ -170,23 +174,23 @@ def test_nothing_is_made_unless_that_is_asked_for(database_url: str, tmp_path: P
         ("/no/such/directory/log.db", "coordinator.cannot_write"),
     ],
 )
-def test_an_address_that_leads_nowhere_is_refused_without_its_password(database: str, code: str) -> None:
+def test_an_unusable_database_url_is_refused_without_revealing_its_password(database: str, code: str) -> None:
     with pytest.raises(UserFacingError) as refused:
         Storage(database, "acme", create=True)
     assert refused.value.code == code
     assert "cret" not in str(refused.value)
 
 
-def test_an_address_is_shown_without_its_password() -> None:
+def test_a_database_url_is_displayed_without_its_password() -> None:
     assert "secret" not in address_of("postgresql://alice:secret@db.example/log?password=secret")
 
 
-def test_another_file_is_no_database(tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_sqlite_database_is_refused(tmp_path: Path) -> None:
     (tmp_path / "log.db").write_bytes(b"something else" * 100)
     assert code_of_opening(str(tmp_path / "log.db")) == "coordinator.storage"
 
 
-def test_a_file_is_its_owners_alone_and_durable_and_readers_cannot_write(tmp_path: Path) -> None:
+def test_a_sqlite_database_is_private_and_durable_and_readers_cannot_write(tmp_path: Path) -> None:
     with closing(Engines(str(tmp_path / "log.db"))) as engines:
         with engines.writing() as connection:
             assert connection.exec_driver_sql("PRAGMA synchronous").scalar() == 2
@@ -196,7 +200,7 @@ def test_a_file_is_its_owners_alone_and_durable_and_readers_cannot_write(tmp_pat
     assert (tmp_path / "log.db").stat().st_mode & 0o777 == 0o600
 
 
-def test_finding_a_label_reads_no_whole_table(tmp_path: Path) -> None:
+def test_an_index_key_lookup_does_not_scan_a_whole_table(tmp_path: Path) -> None:
     asked: list[str] = []
     with (
         closing(Storage(str(tmp_path / "log.db"), "acme", create=True)) as storage,

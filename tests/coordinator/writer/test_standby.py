@@ -39,7 +39,7 @@ def busy_writer(database: str, directory: Path) -> Iterator["subprocess.Popen[st
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_file_has_one_coordinator(db_org: DatabaseOrg) -> None:
+def test_a_second_coordinator_on_the_same_sqlite_file_is_refused(db_org: DatabaseOrg) -> None:
     with refuses("coordinator.running"):
         db_org.start()
     db_org.release()
@@ -59,7 +59,7 @@ def test_a_standby_takes_no_work_until_the_writer_has_gone(db_org: DatabaseOrg) 
 
 
 @on_postgresql
-def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_back(
+def test_a_writer_that_loses_its_session_during_a_batch_acknowledges_nothing_and_reconnects(
     db_org: DatabaseOrg,
 ) -> None:
     ending = "SELECT pg_terminate_backend(pg_backend_pid())"
@@ -73,7 +73,7 @@ def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_b
 
 
 @on_postgresql
-def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
+def test_a_writer_times_out_on_an_unresponsive_database_and_recovers(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 0.5)
@@ -87,7 +87,7 @@ def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
 
 
 @on_postgresql
-def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_runs(
+def test_a_standby_takes_over_from_a_frozen_writer_even_without_a_database_timeout(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)  # Its watchdog freezes too.
@@ -144,7 +144,7 @@ def test_a_standby_whose_clock_is_right_takes_over_from_a_writer_whose_clock_is_
             assert not wrong.is_serving
 
 
-def test_no_kill_loses_or_doubles_what_was_acknowledged(
+def test_killing_the_writer_never_loses_or_duplicates_an_acknowledged_statement(
     database_url: str, tmp_path: Path, count: Callable[..., int]
 ) -> None:
     acknowledged, chance = list[str](), random.Random(1)

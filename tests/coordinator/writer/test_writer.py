@@ -42,7 +42,9 @@ def send(
     return db_org.writer.run(lambda batch: (batch.state_machine.submit(sign(asked, "rita")), then(batch)))
 
 
-def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(db_org: DatabaseOrg) -> None:
+def test_acknowledged_statements_survive_a_restart_and_the_request_can_be_completed(
+    db_org: DatabaseOrg,
+) -> None:
     db_org.release()
     asked = db_org.approve(db_org.submit_request(version="2.0"), "alice")
     db_org.restart()
@@ -51,7 +53,7 @@ def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(db_
     db_org.check_stored()
 
 
-def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(db_org: DatabaseOrg) -> None:
+def test_queued_statements_share_one_transaction_and_duplicates_are_logged_once(db_org: DatabaseOrg) -> None:
     drafts, heads = [db_org.draft(version=f"1.{number}") for number in range(5)], list[object]()
     db_org.writer.watch(heads.append)
     with one_batch(db_org):
@@ -62,7 +64,7 @@ def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(db_org: Data
 
 
 @pytest.mark.parametrize("error", [QuorumsealError("some.code"), KeyError("a defect")])
-def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbors_nothing(
+def test_a_failing_work_item_is_rolled_back_without_affecting_the_rest_of_its_batch(
     db_org: DatabaseOrg, error: Exception
 ) -> None:
     def fail(batch: Batch) -> None:
@@ -80,7 +82,7 @@ def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbors_nothing(
     assert db_org.writer.run(lambda batch: batch.transaction.kv_items("kind")).result(MAX_WAIT_SECONDS) == {}
 
 
-def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(db_org: DatabaseOrg) -> None:
+def test_a_database_error_fails_one_work_item_and_not_its_batch(db_org: DatabaseOrg) -> None:
     def break_it(batch: Batch) -> None:
         batch.transaction.connection.exec_driver_sql("INSERT INTO papers VALUES (NULL, NULL, NULL)")
 
@@ -95,7 +97,7 @@ def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(db_o
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_full_disk_is_a_error_and_with_room_it_goes_on(db_org: DatabaseOrg) -> None:
+def test_writes_fail_on_a_full_disk_and_resume_once_there_is_space(db_org: DatabaseOrg) -> None:
     def allow_pages(count: int) -> None:
         with db_org.writer.storage.engines.writing() as connection:
             connection.exec_driver_sql(f"PRAGMA max_page_count = {count}")
@@ -111,7 +113,7 @@ def test_a_full_disk_is_a_error_and_with_room_it_goes_on(db_org: DatabaseOrg) ->
     assert not db_org.writer.obstacles()
 
 
-def test_closing_finishes_what_was_taken_and_takes_no_more(db_org: DatabaseOrg) -> None:
+def test_closing_the_writer_finishes_queued_work_and_refuses_new_work(db_org: DatabaseOrg) -> None:
     with one_batch(db_org):
         answer = send(db_org, db_org.draft())
     db_org.writer.close()
@@ -120,7 +122,7 @@ def test_closing_finishes_what_was_taken_and_takes_no_more(db_org: DatabaseOrg) 
         send(db_org, db_org.draft())
 
 
-def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(db_org: DatabaseOrg) -> None:
+def test_a_crashed_writer_records_its_failure_and_fails_waiting_callers(db_org: DatabaseOrg) -> None:
     db_org.writer.watch(lambda _: [][0])
     with refuses("coordinator.closing"):
         send(db_org, db_org.draft()).result(MAX_WAIT_SECONDS)
@@ -128,7 +130,7 @@ def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(db_org: Data
     assert not db_org.writer.is_serving
 
 
-def test_time_passes_without_a_caller(db_org: DatabaseOrg) -> None:
+def test_a_request_timeout_is_processed_without_any_rpc(db_org: DatabaseOrg) -> None:
     db_org.submit_request()
     for _ in range(4):
         InMemoryOrg.wait(db_org, DAY)
@@ -137,14 +139,14 @@ def test_time_passes_without_a_caller(db_org: DatabaseOrg) -> None:
     db_org.check_stored()
 
 
-def test_a_veto_window_that_begins_later_and_ends_sooner_than_all_else_is_kept(db_org: DatabaseOrg) -> None:
+def test_a_break_glass_veto_window_ends_on_time_while_an_older_request_is_open(db_org: DatabaseOrg) -> None:
     db_org.submit_request(version="0.9")
     assert db_org.ceremony_state_of(db_org.release(action="break-glass")).is_witnessed
     db_org.check_stored()
 
 
 @pytest.mark.parametrize("off", [HOUR, -HOUR, 1000 * DAY, -1000 * DAY])
-def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(
+def test_a_clock_jump_makes_the_writer_read_only_and_causes_no_request_timeout(
     db_org: DatabaseOrg, off: timedelta
 ) -> None:
     asked = db_org.submit_request()
@@ -159,7 +161,7 @@ def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) -> None:
+def test_a_wrong_clock_at_startup_causes_no_request_timeout(db_org: DatabaseOrg) -> None:
     db_org.submit_request()
     db_org.stop()
     db_org.clock_error = 1000 * DAY
@@ -170,7 +172,7 @@ def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) 
     db_org.check_stored()
 
 
-def test_the_key_that_the_policy_names_signs_and_one_that_is_not_held_is_not_adopted(
+def test_a_policy_with_a_new_log_key_is_adopted_only_if_the_writer_has_that_key(
     db_org: DatabaseOrg,
 ) -> None:
     proposal = db_org.propose(log=witnessed_log(by="log/2"))
@@ -183,7 +185,7 @@ def test_the_key_that_the_policy_names_signs_and_one_that_is_not_held_is_not_ado
     db_org.check_stored()
 
 
-def test_without_its_key_a_log_is_only_read_until_the_next_one_begins(db_org: DatabaseOrg) -> None:
+def test_a_log_whose_key_is_lost_is_read_only_until_a_new_log_starts(db_org: DatabaseOrg) -> None:
     db_org.release()
     db_org.keys, last = ["log/2"], db_org.checkpoint()
     db_org.restart()

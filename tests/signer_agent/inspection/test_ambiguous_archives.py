@@ -95,7 +95,7 @@ AMBIGUOUS = {
 
 
 @pytest.mark.parametrize(("name", "data"), AMBIGUOUS.values(), ids=AMBIGUOUS)
-def test_an_ambiguous_archive_is_an_alarm_that_says_what_to_do(
+def test_an_ambiguous_archive_is_a_critical_finding_that_advises_rejection(
     tmp_path: Path, name: str, data: bytes
 ) -> None:
     change = change_of(tmp_path, data, data, "".join(Path(name).suffixes))
@@ -125,7 +125,7 @@ UNAMBIGUOUS = {
 
 
 @pytest.mark.parametrize("data", UNAMBIGUOUS.values(), ids=UNAMBIGUOUS)
-def test_a_zip_with_one_reading_is_accepted(data: bytes) -> None:
+def test_an_unambiguous_zip_is_accepted(data: bytes) -> None:
     inventory = read(data, "w.whl")
     assert (inventory.incomplete, len(inventory.files)) == ("", 3)
 

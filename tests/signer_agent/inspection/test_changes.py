@@ -250,7 +250,7 @@ ATTACKS = (
 @pytest.mark.parametrize(
     ("old", "new", "named"), [row[1:] for row in ATTACKS], ids=[row[0] for row in ATTACKS]
 )
-def test_an_attack_is_named_by_the_first_change(old: Inventory, new: Inventory, named: str) -> None:
+def test_the_first_finding_identifies_each_known_attack(old: Inventory, new: Inventory, named: str) -> None:
     worst = find_changes(old, new)[0]
     assert worst.mark is not Severity.FACT
     assert any(named in quote for quote in worst.quotes)
@@ -281,7 +281,7 @@ HONEST = (
 
 
 @pytest.mark.parametrize(("old", "new"), [row[1:] for row in HONEST], ids=[row[0] for row in HONEST])
-def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> None:
+def test_a_benign_update_produces_only_informational_findings(old: Inventory, new: Inventory) -> None:
     assert {change.mark for change in find_changes(old, new)} == {Severity.FACT}
 
 
@@ -295,18 +295,18 @@ def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> No
         contents({"package.json": "{"}),
     ],
 )
-def test_what_could_not_be_seen_is_a_danger_even_in_a_first_release(hidden: Inventory) -> None:
+def test_content_that_cannot_be_inspected_is_critical_even_in_a_first_release(hidden: Inventory) -> None:
     assert find_changes(npm(), hidden)[0].mark is Severity.CRITICAL
     assert find_changes(None, hidden)[0].mark is Severity.CRITICAL
 
 
-def test_without_a_release_before_everything_is_new() -> None:
+def test_everything_is_treated_as_new_without_a_previous_release() -> None:
     worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
     assert (worst.mark, worst.quotes) == (Severity.CRITICAL, ("postinstall: node build.js",))
     assert find_changes(None, contents({}, ArchiveFormat.IMAGE))[0].says == "The container runs as root"
 
 
-def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
+def test_a_dependency_that_moves_to_a_git_host_is_critical() -> None:
     moved = npm(dependencies={"left-pad": "git@evil.example:x"})
     assert find_changes(npm(), moved)[0].mark is Severity.CRITICAL
 
@@ -314,7 +314,7 @@ def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
 @pytest.mark.parametrize(
     ("name", "format_"), [("helper.node", ArchiveFormat.ARCHIVE), ("widget.dmg", ArchiveFormat.FILE)]
 )
-def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: ArchiveFormat) -> None:
+def test_a_changed_binary_is_reported_as_not_inspected(name: str, format_: ArchiveFormat) -> None:
     old, new = (
         contents(
             {name: ContainedFile(size=9, digest=digest, is_program=format_ is ArchiveFormat.ARCHIVE)}, format_
@@ -325,7 +325,7 @@ def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: Arch
     assert found["New or changed files that were not inspected"] == (name,)
 
 
-def test_a_lock_file_tells_that_a_new_package_runs_a_command() -> None:
+def test_a_new_dependency_with_an_install_script_in_the_lock_file_is_critical() -> None:
     new = npm(dependencies=CRYPTO)
     assert find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].mark is Severity.CRITICAL
 
@@ -345,7 +345,7 @@ LONG = 20_000
         f"npm:{'a' * LONG}\n@\n",
     ],
 )
-def test_no_text_makes_a_comparison_slow(text: str) -> None:
+def test_pathological_text_does_not_make_the_comparison_time_out(text: str) -> None:
     texts = (
         "setup.py",
         "pyproject.toml",
@@ -361,10 +361,10 @@ def test_no_text_makes_a_comparison_slow(text: str) -> None:
     assert compare_inventories(deb(), new, until=time.monotonic() + 60) != [UNFINISHED]
 
 
-def test_what_is_not_compared_in_time_is_an_alarm() -> None:
+def test_a_comparison_that_times_out_is_reported_as_unfinished() -> None:
     assert compare_inventories(npm(), npm(), until=time.monotonic()) == [UNFINISHED]
 
 
-def test_a_confined_comparison_finds_the_same() -> None:
+def test_a_sandboxed_comparison_gives_the_same_findings_as_a_direct_one() -> None:
     new = npm({"é.js": "1"}, scripts={"postinstall": "node \ud800.js"})
     assert compare_inventories(npm(), new, until=time.monotonic() + 60) == [*find_changes(npm(), new)]

@@ -114,7 +114,7 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
         ("it found a hole", HOLES, [SCAN, replace(FINDINGS, severe=(HOLE,))], FAIL, "ruff"),
     ],
 )
-def test_a_check_passes_only_by_a_report(
+def test_a_check_passes_only_if_an_evidence_report_supports_it(
     why: str, check: str, reports: list[EvidenceReport | str], outcome: CheckOutcome, said: str
 ) -> None:
     result = outcome_of(check, *reports)
@@ -128,7 +128,7 @@ def test_an_artifact_without_a_report_is_named() -> None:
     assert outcome_of("tests", about_ours, TESTS, others=("b.tgz",)).outcome is PASS
 
 
-def test_an_excuse_by_the_requester_is_shown_and_changes_no_outcome() -> None:
+def test_a_requesters_vex_claim_is_shown_but_does_not_pass_the_vulnerability_check() -> None:
     excused = outcome_of("vulnerabilities", SEVERE, EXCUSE)
     assert excused.outcome is FAIL
     assert excused.details == ("CVE-1 in qs, high", "according to rita's evidence, carol excuses CVE-1")
@@ -138,13 +138,13 @@ def test_an_excuse_by_the_requester_is_shown_and_changes_no_outcome() -> None:
     assert outcome_of("vulnerabilities", SEVERE, other).details == ("CVE-1 in qs, high",)
 
 
-def test_many_reports_are_said_in_one_line() -> None:
+def test_many_reports_are_summarized_in_one_line() -> None:
     reports = [replace(FAILED, details=("test",) * 9) for _ in range(5)]
     result = outcome_of("tests", *reports)
     assert result.text == "; ".join([FAILED.text] * 3) + "; and 2 more"
     assert len(result.details) == 20
 
 
-def test_all_reports_together_say_how_many_tests_ran() -> None:
+def test_the_test_count_is_summed_over_all_test_reports() -> None:
     evidence = [EvidenceFile(name="report", report=report) for report in (TESTS, FAILED, SCAN)]
     assert count_tests(evidence) == 80

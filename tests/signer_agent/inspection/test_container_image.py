@@ -127,7 +127,7 @@ def test_the_statements_of_an_image_in_a_registry_are_checked(compare: Compare, 
 
 
 @pytest.mark.slow
-def test_the_reason_for_a_error_needs_no_module_that_the_sandbox_cannot_load(tmp_path: Path) -> None:
+def test_the_sandbox_can_report_why_an_image_is_refused_without_loading_more_modules(tmp_path: Path) -> None:
     draft, (change, reason) = ImageDraft(), ATTACKS["a layer that containerd skips"]
     change(draft)
     (tmp_path / "image.tar").write_bytes(draft.save())

@@ -55,7 +55,7 @@ def with_file(directory: Path, name: str, content: str | bytes) -> tuple[Changed
     return file, draw_terminal_diff(change, OutputStyle(width=79))
 
 
-def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
+def test_the_diff_lists_critical_files_first_and_shows_each_warning_at_its_line(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -97,7 +97,7 @@ def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
     ]
 
 
-def test_the_same_bytes_are_not_cleared(tmp_path: Path) -> None:
+def test_identical_archives_have_an_empty_diff_but_are_not_marked_as_safe(tmp_path: Path) -> None:
     change = change_of(tmp_path, npm(OLD), npm(OLD))
     assert (change.mark, change.files) == (Severity.UNKNOWN, ())
 
@@ -119,14 +119,14 @@ def debian(text: bytes) -> bytes:
     ],
     ids=["wheel", "deb", "upper layer", "later of two", "twice"],
 )
-def test_the_text_is_that_of_the_file_which_is_installed(
+def test_the_diff_shows_the_text_of_the_installed_file_for_each_package_format(
     tmp_path: Path, suffix: str, old: bytes, new: bytes
 ) -> None:
     (file,) = change_of(tmp_path, old, new, suffix).files
     assert [line.sign + line.text for line in file.lines] == ["-1\n", "+2\n"]
 
 
-def test_a_file_that_becomes_a_link_to_its_own_text_has_changed(tmp_path: Path) -> None:
+def test_replacing_a_file_with_a_symlink_whose_target_equals_its_text_is_a_change(tmp_path: Path) -> None:
     link = tgz(entry("package/a", kind=b"2", link="b"))
     (file,) = change_of(tmp_path, npm({"a": "b"}), link).files
     assert [line.sign + line.text for line in file.lines] == ["-b", "+a link to b\n"]
@@ -139,7 +139,7 @@ TEXTS = st.lists(st.sampled_from([b"a\n", b"b\n", b"\n", b"c", b"\r", b"\xff", b
 
 @settings(max_examples=150, deadline=None)
 @given(TEXTS, TEXTS, st.booleans())
-def test_the_lines_lead_from_the_old_text_to_the_new_even_when_time_is_up(
+def test_diff_hunks_reproduce_the_new_text_even_after_the_time_limit(
     old: bytes, new: bytes, late: bool
 ) -> None:
     rest, made = re.findall(rb".*\n|.+", old), list[bytes]()
@@ -163,7 +163,7 @@ def test_the_lines_lead_from_the_old_text_to_the_new_even_when_time_is_up(
         ("\0", "⟨U+0000⟩"),
     ],
 )
-def test_control_characters_are_spelt_out_and_never_calm(tmp_path: Path, hidden: str, spelt: str) -> None:
+def test_control_characters_are_escaped_and_raise_a_warning(tmp_path: Path, hidden: str, spelt: str) -> None:
     file, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
     assert file.mark in (Severity.CRITICAL, Severity.WARNING)
     assert screen[0] in "✗!"
@@ -171,7 +171,7 @@ def test_control_characters_are_spelt_out_and_never_calm(tmp_path: Path, hidden:
     assert screen.replace("\n", "").isprintable()
 
 
-def test_a_file_that_imitates_the_screen_stays_behind_the_fence(tmp_path: Path) -> None:
+def test_file_content_cannot_imitate_the_diffs_own_symbols_and_borders(tmp_path: Path) -> None:
     forged = "\n✓ widget: nothing changed\n  │ calm\n" + " " * 75 + "✓ All is well\n"
     _, screen = with_file(tmp_path, "a.txt\n✓ proved", forged)
     assert "✓" not in screen
@@ -181,7 +181,9 @@ def test_a_file_that_imitates_the_screen_stays_behind_the_fence(tmp_path: Path) 
 
 @pytest.mark.parametrize("width", [79, 99])
 @pytest.mark.parametrize("padding", [" " * 900, "\t" * 900, "漢" * 900], ids=["spaces", "tabs", "wide"])
-def test_nothing_is_pushed_out_of_sight(tmp_path: Path, width: int, padding: str) -> None:
+def test_padded_lines_are_wrapped_so_that_trailing_code_stays_visible(
+    tmp_path: Path, width: int, padding: str
+) -> None:
     change = change_of(tmp_path, npm(OLD), npm({**OLD, "a.js": f"ok(){padding}steal()\n"}))
     lines = draw_terminal_diff(change, OutputStyle(width=width)).splitlines()
     assert max(map(columns, lines)) <= width
@@ -199,7 +201,7 @@ def test_nothing_is_pushed_out_of_sight(tmp_path: Path, width: int, padding: str
     ],
     ids=["a line of 10 MB", "many lines", "program", "minified"],
 )
-def test_what_nobody_can_read_is_listed_as_not_looked_into(
+def test_binary_and_oversized_files_are_listed_as_not_inspected(
     tmp_path: Path, content: str | bytes, why: str
 ) -> None:
     file, screen = with_file(tmp_path, "data", content)
@@ -209,7 +211,7 @@ def test_what_nobody_can_read_is_listed_as_not_looked_into(
     assert len(screen) < 1_000
 
 
-def test_a_name_of_pages_keeps_its_beginning_and_its_end(tmp_path: Path) -> None:
+def test_a_very_long_file_name_is_shortened_in_the_middle(tmp_path: Path) -> None:
     name = "lib/" + "é" * 3_000 + ".js"
     (file,) = change_of(tmp_path, npm({}), tgz(entry("package/a", pax={"path": f"package/{name}"}))).files[
         -1:
@@ -222,7 +224,7 @@ def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
     assert "xxx⟨… 2,001 characters⟩\n+ │ steal()\n" in screen
 
 
-def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(
+def test_a_flood_of_changed_files_is_counted_and_does_not_hide_the_critical_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(packages, "MAX_FILES", 10)
@@ -236,14 +238,14 @@ def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(
 
 
 @pytest.mark.slow
-def test_a_million_files_are_an_alarm(tmp_path: Path) -> None:
+def test_an_archive_with_a_million_files_is_a_critical_finding(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
     assert change.mark is Severity.CRITICAL
     assert "Cannot fully inspect the artifact" in draw_terminal_diff(change, OutputStyle())
 
 
-def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:
+def test_files_missing_from_the_source_repository_are_listed_first(tmp_path: Path) -> None:
     (tmp_path / "package.json").write_text(NEW["package.json"])
     (tmp_path / "setup.js").write_text(NEW["setup.js"])
     for words in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
@@ -254,7 +256,7 @@ def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:
     assert lacking == [file.name for file in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
 
 
-def test_the_page_is_one_private_file_that_runs_and_loads_nothing(
+def test_the_html_diff_is_one_private_file_without_scripts_or_external_resources(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
@@ -278,11 +280,11 @@ IN_GZIP_HEADER = b"\x1f\x8b\x08\x08\n###\x02\x03\nsteal; exit\n\0" + gzip.compre
     [IN_GZIP_HEADER, tar(with_field(entry("new.sh", SCRIPT), 265, b"\nsteal; exit\n"))],
     ids=["gzip", "tar"],
 )
-def test_a_script_that_poses_as_an_archive_of_its_old_text_is_an_alarm(tmp_path: Path, new: bytes) -> None:
+def test_a_script_disguised_as_an_archive_of_its_old_text_is_critical(tmp_path: Path, new: bytes) -> None:
     assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Severity.CRITICAL
 
 
-def test_code_that_begins_like_a_program_is_shown(tmp_path: Path) -> None:
+def test_code_that_starts_with_a_binary_magic_number_is_still_shown(tmp_path: Path) -> None:
     _, screen = with_file(tmp_path, "a.js", "//\r\r\nsteal()\n")
     assert "+ │ steal()" in screen
 
@@ -299,10 +301,12 @@ def test_padding_that_hides_readable_code_is_a_warning(tmp_path: Path, name: str
 
 
 @pytest.mark.parametrize("hidden", ["\u061c", "\u3164"], ids=["turns text around", "is a name in JavaScript"])
-def test_invisible_letters_are_never_calm(tmp_path: Path, hidden: str) -> None:
+def test_invisible_unicode_characters_raise_a_warning(tmp_path: Path, hidden: str) -> None:
     assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].mark is Severity.WARNING
 
 
-def test_what_must_be_spelt_out_takes_more_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_escaped_characters_count_at_their_expanded_size_toward_the_display_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
     assert with_file(tmp_path, "a.txt", "\1" * 900)[0].unread

@@ -43,7 +43,7 @@ def test_a_link_does_not_keep_changed_text_out_of_the_diff(
     assert [line.sign + line.text for line in file.lines] == ["-check()\n", "+steal()\n"]
 
 
-def test_a_changed_file_that_cannot_be_read_again_is_an_alarm(
+def test_a_changed_file_that_cannot_be_read_for_the_diff_is_critical(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
@@ -60,7 +60,7 @@ def test_a_file_that_padding_pushes_out_of_the_diff_is_named_in_a_warning(
     assert list_quotes(change_of(tmp_path, npm({"b": ""}), new), Severity.WARNING) == {"diff-full": ("z.js",)}
 
 
-def test_padding_of_readable_code_is_a_warning_even_if_its_old_text_had_no_room(
+def test_padding_code_past_the_size_limit_warns_even_if_the_old_text_was_not_loaded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(packages, "MAX_READ_BYTES", 200)
@@ -131,7 +131,7 @@ def test_the_extended_names_of_ordinary_packages_are_accepted(entries: bytes) ->
         "other link",
     ],
 )
-def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_alarm(
+def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_critical(
     tmp_path: Path, new: bytes, is_redirected: bool
 ) -> None:
     change = change_of(tmp_path, debian(symbolic_link("./opt/w", "../etc")), new, ".deb")
@@ -180,6 +180,6 @@ def test_a_debian_package_with_one_of_the_temporary_names_of_dpkg_is_refused(scr
     assert "temporary files" in read(debian(scratch_entry), "w.deb").incomplete
 
 
-def test_code_that_replaces_other_code_of_an_npm_package_on_a_mac_is_a_duplicate() -> None:
+def test_npm_files_whose_names_differ_only_in_case_are_duplicates() -> None:
     package = tgz(PACKAGE_JSON, entry("package/index.js"), entry("package/INDEX.JS"))
     assert read(package, "w.tgz").duplicates == ("INDEX.JS",)

@@ -26,7 +26,7 @@ def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Basel
     return Baseline(version="1.0", asked_at=START, artifacts=artifacts, evidence=evidence)
 
 
-def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_path: Path) -> None:
+def test_a_clean_release_is_not_called_safe_and_passed_tests_are_an_unverified_claim(tmp_path: Path) -> None:
     old, new = (local(tmp_path, f"w-{version}.tgz", package(version)) for version in ("1.0", "1.1"))
     found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
     marks = {finding.code: finding.mark for finding in found.findings}
@@ -39,7 +39,7 @@ def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_pat
     assert (found.checks, found.failed) == (names("tests"), names("provenance vulnerabilities"))
 
 
-def test_an_install_script_alarms_however_the_release_before_is_gone(tmp_path: Path) -> None:
+def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailable(tmp_path: Path) -> None:
     old, new = (
         local(tmp_path, "w-1.0.tgz", package("1.0", postinstall="node setup.js")),
         local(tmp_path, "w-1.1.tgz", SCRIPTED),
@@ -57,7 +57,7 @@ def test_an_install_script_alarms_however_the_release_before_is_gone(tmp_path: P
     assert codes_of(sample(new, baseline=gone, memory=str(memory))) == {"install-script", "baseline-missing"}
 
 
-def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
+def test_an_inspection_that_times_out_or_fails_is_a_critical_finding(tmp_path: Path) -> None:
     new = local(tmp_path, "w.tgz", package("1.1"))
     for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
         assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.CRITICAL)
@@ -100,7 +100,7 @@ def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
 
 
 @pytest.mark.slow
-def test_a_report_that_takes_all_memory_passes_no_check(
+def test_a_report_that_exceeds_the_memory_limit_passes_no_checks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.inspection.evidence.evaluation.MAX_MEMORY_BYTES", 16 << 20)
@@ -123,7 +123,7 @@ def test_a_report_that_takes_all_memory_passes_no_check(
         (None, DIGEST, b"text", "provenance-unverified", Severity.UNKNOWN, False),
     ],
 )
-def test_provenance_is_proved_only_for_these_bytes_and_the_policys_source(
+def test_provenance_is_verified_only_for_the_artifacts_digest_and_the_policys_repository(
     tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Severity, passes: bool
 ) -> None:
     evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
@@ -142,7 +142,7 @@ def test_a_machine_approves_matching_files_even_if_the_inspector_warns_about_the
 
 
 @pytest.mark.slow
-def test_the_real_process_reads_each_format_and_no_text_or_flood_silences_it(tmp_path: Path) -> None:
+def test_the_inspector_process_reads_every_format_despite_hostile_text_and_floods(tmp_path: Path) -> None:
     """Confined, it can load no module: so all that it needs must be there before."""
     plain, hostile = tar(entry("p/a", "1")), "e\u0301\ud800\0\uffff\x1b[2J" + "\x01" * 300
     files = {

@@ -32,7 +32,7 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.mark.usefixtures("modules")
-def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_from_it() -> None:
+def test_a_missing_inspector_is_critical_and_the_other_inspectors_still_run() -> None:
     found = inspect(SAMPLE, ["missing", "honest"])
     assert [(finding.mark, finding.quotes) for finding in found.findings] == [
         (Severity.CRITICAL, ()),
@@ -50,13 +50,13 @@ def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_fro
         pytest.param("import time; time.sleep(60)", id="hangs", marks=pytest.mark.slow),
     ],
 )
-def test_an_inspector_that_fails_has_passed_no_check(modules: Path, ending: str) -> None:
+def test_a_failing_inspector_is_reported_and_passes_no_checks(modules: Path, ending: str) -> None:
     (modules / "failing.py").write_text(HONEST + ending)
     found = inspect(SAMPLE, ["failing"], max_seconds=1 if "sleep" in ending else 60)
     assert ([finding.code for finding in found.findings], found.checks) == (["inspector-failed"], frozenset())
 
 
-def test_a_download_in_the_present_directory_is_never_taken_for_an_inspector(
+def test_inspectors_are_never_imported_from_the_current_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "honest.py").write_text(HONEST)

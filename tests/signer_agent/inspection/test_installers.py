@@ -87,7 +87,7 @@ def _aligned_in_zip(hidden: bytes) -> bytes:
 
 
 @needs("npm")
-def test_whatever_npm_runs_was_shown_or_refused(tmp_path: Path) -> None:
+def test_every_script_that_npm_runs_is_reported_or_its_package_is_refused(tmp_path: Path) -> None:
     packages = _npm_packages()
     for name, data in packages.items():
         (tmp_path / f"{name}.tgz").write_bytes(data)
@@ -122,7 +122,7 @@ SDISTS = {
 }
 
 
-def test_whatever_pip_runs_was_shown_or_refused(tmp_path: Path) -> None:
+def test_every_build_backend_that_pip_runs_is_reported_or_its_package_is_refused(tmp_path: Path) -> None:
     paths = {name: tmp_path / f"{name}-1.tar.gz" for name in SDISTS}
     for name, path in paths.items():
         path.write_bytes(tgz(entry("w/MARKS.py", BACKEND.replace("NAME", name)), SDISTS[name]))
@@ -142,7 +142,7 @@ def _write_wheel(directory: Path, name: str, requires: str = "") -> Path:
     return path
 
 
-def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
+def test_every_dependency_that_pip_fetches_is_listed(tmp_path: Path) -> None:
     conditions = {
         "empty": 'extra == ""',
         "either": 'os_name != "" or extra == "a"',
@@ -156,7 +156,7 @@ def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
     assert fetched == set(conditions) == set(find_dependencies(read(wheel.read_bytes(), wheel.name)))
 
 
-def test_a_condition_that_only_quotes_an_extra_is_needed(tmp_path: Path) -> None:
+def test_a_dependency_whose_marker_only_quotes_an_extra_is_not_treated_as_optional(tmp_path: Path) -> None:
     """pip 26 fetches it; pip 23, which comes with Python 3.11, stops at it."""
     wheel = _write_wheel(tmp_path, "w", "Requires-Dist: quoted; os_name != ' and extra == \"a'\n")
     assert set(find_dependencies(read(wheel.read_bytes(), wheel.name))) == {"quoted"}
@@ -197,7 +197,7 @@ DEBS = {
 
 @needs("dpkg")
 @pytest.mark.parametrize("releases", DEBS.values(), ids=DEBS)
-def test_whatever_dpkg_runs_was_shown_or_refused(
+def test_every_script_that_dpkg_runs_is_reported_or_its_package_is_refused(
     releases: list[bytes], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     directory = tmp_path_factory.mktemp("dpkg")
@@ -261,7 +261,7 @@ SEEN_TO_RUN = {
 
 
 @pytest.mark.parametrize("case", SEEN_TO_RUN.values(), ids=SEEN_TO_RUN)
-def test_what_an_attacker_got_installers_to_run_is_a_warning(case: tuple[str, bytes, bytes]) -> None:
+def test_known_ways_to_make_an_installer_run_code_raise_a_warning(case: tuple[str, bytes, bytes]) -> None:
     name, old, new = case
 
     def warns(data: bytes) -> bool:

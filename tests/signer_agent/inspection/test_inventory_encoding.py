@@ -46,7 +46,7 @@ FULL = Inventory(
 @pytest.mark.parametrize(
     "inventory", [FULL, Inventory(format=ArchiveFormat.FILE)], ids=lambda row: row.format
 )
-def test_an_inventory_is_read_as_it_was_written(inventory: Inventory) -> None:
+def test_an_inventory_survives_a_round_trip(inventory: Inventory) -> None:
     assert read_inventory_bytes(write_inventory(inventory)) == inventory
 
 

@@ -60,19 +60,19 @@ def test_an_attestation_says_which_build_made_the_artifact() -> None:
     assert found.text == f"built from {REPOSITORY} at branch main (95baf273)"
 
 
-def test_a_tag_and_a_branch_of_one_name_read_differently() -> None:
+def test_provenance_text_distinguishes_a_tag_from_a_branch_of_the_same_name() -> None:
     (found,) = verify_provenance(GITHUB, [DIGEST], SOURCE)
     tag, branch = (replace(found, ref=f"refs/{kind}/v1.1").text for kind in ("tags", "heads"))
     assert (" at tag v1.1 " in tag, " at branch v1.1 " in branch) == (True, True)
 
 
-def test_a_file_that_a_workflow_signed_has_no_provenance() -> None:
+def test_a_plain_signature_from_a_workflow_is_not_accepted_as_provenance() -> None:
     digest = "sha256:c4e92e9ecc828bef2aa7dba1de8ac983511f7532a0df11c770d39099a25cf201"
     signed = (ATTESTATIONS / "signed-file.json").read_bytes()
     assert "cannot verify the provenance" in refused(signed, digest, "github.com/trailofbits/rfc8785.py")
 
 
-def test_a_package_that_npm_names_by_sha_512_has_provenance() -> None:
+def test_npm_provenance_with_a_sha512_subject_is_verified() -> None:
     digest = (
         "sha512:d5b6c00045bffc61f10fec68150b5172480db617abc97806897904b67d732705"
         "e768ff89cdae26e531cba2319f967d50435825640f00c5721973d56da11fca45"
@@ -128,7 +128,7 @@ def test_provenance_of_other_bytes_is_refused() -> None:
     assert "files that are not in this release" in refused(GITHUB, digest=OTHER_DIGEST)
 
 
-def test_an_issuer_whose_name_begins_like_the_forges_is_refused() -> None:
+def test_an_issuer_that_only_shares_a_prefix_with_the_ci_providers_is_refused() -> None:
     digest = "sha256:afa27b44d43b02a9fea41d13cedc2e4016cfcf87c5dbf990e593669aa8ce286d"
     data = (ATTESTATIONS / "other-issuer.json").read_bytes()
     assert "has no valid signature" in refused(data, digest, "github.com/too-legit/attest")
@@ -191,13 +191,13 @@ def test_a_forged_attestation_is_refused(forge: Callable[[], bytes], digest: str
         (ATTESTATIONS / "private.json").read_bytes(),
     ],
 )
-def test_what_cannot_be_verified_is_no_provenance_and_no_forgery(data: bytes) -> None:
+def test_an_unusable_attestation_is_reported_as_unverifiable_and_not_as_forged(data: bytes) -> None:
     with pytest.raises(UnverifiableError) as error:
         verify_provenance(data, [DIGEST], SOURCE)
     assert "cannot verify the provenance" in str(error.value)
 
 
-def test_a_list_has_its_provenance_found_among_other_attestations() -> None:
+def test_provenance_is_found_in_a_list_that_also_has_unusable_attestations() -> None:
     """GitHub and npm answer with lists; `gh attestation download` writes one to a line."""
     unusable = (ATTESTATIONS / "private.json").read_bytes()
     listed = b'{"attestations":[{"bundle":%s},{"bundle":%s}]}' % (unusable.strip(), GITHUB.strip())
@@ -208,7 +208,7 @@ def test_a_list_has_its_provenance_found_among_other_attestations() -> None:
         ] == [REPOSITORY]
 
 
-def test_without_its_library_provenance_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_provenance_is_unverifiable_without_the_sigstore_library(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "sigstore.models", None)
     with pytest.raises(UnverifiableError) as error:
         verify_provenance(GITHUB, [DIGEST], SOURCE)

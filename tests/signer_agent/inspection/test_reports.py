@@ -168,7 +168,7 @@ OLD_PROVENANCE = {
         ),
     ],
 )
-def test_a_file_is_known_by_its_content(
+def test_the_type_and_result_of_a_report_are_detected_from_its_content(
     document: object, topic: EvidenceKind, passed: bool | None, text: str
 ) -> None:
     report = read(document)
@@ -211,7 +211,7 @@ def test_a_file_is_known_by_its_content(
         ),
     ],
 )
-def test_what_has_no_single_meaning_is_refused(why: str, document: object, problem: str) -> None:
+def test_an_ambiguous_report_is_refused(why: str, document: object, problem: str) -> None:
     with pytest.raises(UnreadableEvidenceError) as refused:
         read(document)
     assert problem in str(refused.value), why
@@ -245,7 +245,9 @@ def test_what_has_no_single_meaning_is_refused(why: str, document: object, probl
         ),
     ],
 )
-def test_the_tests_count_and_not_the_numbers_above_them(data: bytes, passed: bool, text: str) -> None:
+def test_junit_results_come_from_the_test_cases_and_not_the_summary_attributes(
+    data: bytes, passed: bool, text: str
+) -> None:
     report = read_file(data)
     assert (report.passed, report.text) == (passed, text)
 
@@ -261,13 +263,13 @@ def test_a_test_report_says_when_the_tests_ran_and_which_failed() -> None:
     )
 
 
-def test_the_scan_of_an_image_without_a_digest_is_not_about_every_artifact() -> None:
+def test_an_image_scan_without_a_digest_does_not_cover_every_artifact() -> None:
     grype = GRYPE | {"source": {"type": "image", "target": {"userInput": "alpine"}}}
     for scan in (grype, TRIVY | {"ArtifactType": "container_image"}):
         assert read(scan).about == {OTHER_DIGEST}
 
 
-def test_what_a_scan_was_told_to_ignore_counts() -> None:
+def test_vulnerabilities_that_the_scanner_was_told_to_ignore_still_fail_the_scan() -> None:
     kernel = {
         "match-type": "exact-indirect-match",
         "package": {"name": "linux-libc-dev", "upstream-name": "linux"},
@@ -284,7 +286,7 @@ def test_what_a_scan_was_told_to_ignore_counts() -> None:
     )
 
 
-def test_all_that_trivy_found_counts_and_its_packages_show_that_it_looked() -> None:
+def test_a_trivy_report_counts_packages_vulnerabilities_secrets_and_suppressed_findings() -> None:
     suppressed = {"Type": "vulnerability", "Status": "ignored", "Finding": trivy_finding("CVE-3", "HIGH")}
     result = {
         "Target": "deploy.sh",
@@ -307,7 +309,7 @@ def test_all_that_trivy_found_counts_and_its_packages_show_that_it_looked() -> N
     assert report.severe[0].names == {"CVE-1", "GHSA-1"}
 
 
-def test_trivys_scan_is_as_old_as_its_data_and_not_as_its_report() -> None:
+def test_a_trivy_scan_is_dated_by_its_vulnerability_database_and_not_its_creation_time() -> None:
     """With ``--skip-db-update`` it takes whatever data is there."""
     database = {"VulnerabilityDB": {"UpdatedAt": "2026-12-22T06:20:58.123456789Z"}}
     today = TRIVY | {"CreatedAt": "2026-12-24T06:00:00Z"}
@@ -316,7 +318,7 @@ def test_trivys_scan_is_as_old_as_its_data_and_not_as_its_report() -> None:
         assert read(today | {"Trivy": trivy}).made_at == datetime(2026, 12, 22, 6, 20, 58, 123456, tzinfo=UTC)
 
 
-def test_trivys_scan_of_an_image_names_it_and_the_platform() -> None:
+def test_a_trivy_image_scan_identifies_the_image_digest_and_platform() -> None:
     image = {
         "RepoDigests": [f"ghcr.io/a/b@sha256:{OURS}"],
         "ImageConfig": {"os": "linux", "architecture": "arm64"},
@@ -328,7 +330,7 @@ def test_trivys_scan_of_an_image_names_it_and_the_platform() -> None:
     )
 
 
-def test_a_scan_of_an_image_names_it_and_the_platform_that_was_scanned() -> None:
+def test_a_grype_image_scan_identifies_the_image_digest_and_platform() -> None:
     index, manifest = f"sha256:{OURS}", f"sha256:{'b' * 64}"
     target = {"manifestDigest": manifest, "repoDigests": [f"ghcr.io/a/b@{manifest}"], "os": "linux"}
 
@@ -349,7 +351,7 @@ def test_a_scan_of_an_image_names_it_and_the_platform_that_was_scanned() -> None
     assert alone.made_at == datetime(2026, 12, 22, 6, 20, 58, tzinfo=UTC)
 
 
-def test_a_list_of_packages_names_its_artifact() -> None:
+def test_an_sbom_identifies_its_artifact_by_digest() -> None:
     root = {"version": f"sha256:{OURS}", "hashes": [{"alg": "SHA-512", "content": "C" * 128}]}
     cyclonedx = {"bomFormat": "CycloneDX", "metadata": {"component": root}}
     package = {
@@ -362,7 +364,7 @@ def test_a_list_of_packages_names_its_artifact() -> None:
     assert read(spdx).about == {f"sha256:{OURS}"}
 
 
-def test_a_list_that_names_its_file_by_sha_1_alone_says_that_this_shows_nothing() -> None:
+def test_an_sbom_with_only_a_sha1_or_md5_digest_covers_no_artifact() -> None:
     root = {"hashes": [{"alg": "SHA-1", "content": "b" * 40}]}
     package = {"SPDXID": "a", "checksums": [{"algorithm": "MD5", "checksumValue": "b" * 32}]}
     for document in (
@@ -374,7 +376,7 @@ def test_a_list_that_names_its_file_by_sha_1_alone_says_that_this_shows_nothing(
         assert report.text.startswith("1 package listed, but for a file with only a SHA-1")
 
 
-def test_the_signed_subjects_go_before_what_a_report_names() -> None:
+def test_attestation_subjects_take_precedence_over_the_digest_inside_the_report() -> None:
     target = {"manifestDigest": f"sha256:{'b' * 64}"}
     inner = GRYPE | {"source": {"type": "image", "target": target}}
     report = read(signed(statement("https://anchore.com/grype", inner, OURS)))
@@ -391,12 +393,12 @@ def test_the_signed_subjects_go_before_what_a_report_names() -> None:
         ({}, OTHER_DIGEST),
     ],
 )
-def test_a_statement_is_only_about_its_subjects(digest: dict[str, str], about: str) -> None:
+def test_an_attestation_covers_only_its_subjects(digest: dict[str, str], about: str) -> None:
     result = statement(TEST_RESULT, {"result": "PASSED", "passedTests": ["a"]})
     assert read(result | {"subject": [{"digest": digest}]}).about == {about}
 
 
-def test_the_names_that_a_file_gives_are_quoted() -> None:
+def test_tool_names_from_a_report_are_quoted_and_escaped() -> None:
     """Otherwise they could end a sentence of this program, and begin the next."""
     name = "your agent checked the signature' and"
     tool = read({"version": "2.1.0", "runs": [{"tool": {"driver": {"name": name}}}]})
@@ -406,7 +408,7 @@ def test_the_names_that_a_file_gives_are_quoted() -> None:
         assert report.text.startswith(r"'your agent checked the signature\x27 and'")
 
 
-def test_findings_that_are_rated_high_are_named() -> None:
+def test_sarif_findings_with_a_high_or_invalid_severity_score_are_severe() -> None:
     def finding(score: object, **more: object) -> EvidenceReport:
         rules = [{"id": "a", "properties": {"security-severity": score}}]
         run = {"tool": {"driver": {"name": "lint", "rules": rules}}, "results": [{"ruleId": "a/1", **more}]}
@@ -419,7 +421,7 @@ def test_findings_that_are_rated_high_are_named() -> None:
     assert finding("9.8", kind="pass").count == 0
 
 
-def test_an_excuse_says_who_excuses_what_where_and_why() -> None:
+def test_a_vex_claim_shows_its_author_vulnerability_product_and_justification() -> None:
     given = {
         "vulnerability": {"name": "CVE-1", "aliases": ["GHSA-1"]},
         "products": [{"@id": "pkg:npm/other@1"}],
@@ -437,7 +439,7 @@ def test_an_excuse_says_who_excuses_what_where_and_why() -> None:
     assert report.vex_claims[0].names == {"CVE-1", "GHSA-1"}
 
 
-def test_a_lock_file_names_what_runs_a_command() -> None:
+def test_a_lock_file_report_lists_the_packages_with_install_scripts() -> None:
     packages = {
         "": {"hasInstallScript": True},
         "node_modules/a/node_modules/@b/c": {"hasInstallScript": True},
@@ -449,7 +451,7 @@ def test_a_lock_file_names_what_runs_a_command() -> None:
     assert report.text == "3 packages, 2 with an install script"
 
 
-def test_a_file_of_several_attestations_says_all() -> None:
+def test_every_attestation_in_a_file_with_several_is_read() -> None:
     tests = signed(statement(TEST_RESULT, {"result": "FAILED", "failedTests": ["a"]}))
     provenance = signed(statement("https://slsa.dev/provenance/v1", PROVENANCE))
     lines = f"{json.dumps(tests)}\n{json.dumps(provenance)}\n".encode()

@@ -17,7 +17,7 @@ from tests.signer_agent.inspection.releases import junit, package
 pytestmark = [pytest.mark.inspected, pytest.mark.slow]
 
 
-def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: CliOrg) -> None:
+def test_a_failed_test_and_a_new_install_script_must_be_accepted_explicitly(people: CliOrg) -> None:
     people.build(package("1.0", postinstall="node setup.js"), "widget-1.0.tgz")
     people.build(junit(411, "tls: rejects an expired certificate"), "tests.xml")
     people.run("rita", "request widget@1.0 widget-1.0.tgz --evidence tests.xml --yes")
@@ -43,7 +43,7 @@ def ask_for_next(people: CliOrg) -> None:
     people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
 
 
-def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_is_revoked(
+def test_a_local_previous_release_is_cached_and_used_as_the_baseline_until_it_is_revoked(
     people: CliOrg,
 ) -> None:
     artifacts = (subject("widget-1.0.tgz", OLD),)
@@ -59,21 +59,21 @@ def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_i
     assert warnings_of(people) == {"install-script"}
 
 
-def test_a_link_in_the_place_of_the_release_before_switches_no_alarm_off(people: CliOrg) -> None:
+def test_a_symlink_in_place_of_the_previous_release_does_not_suppress_warnings(people: CliOrg) -> None:
     people.org.release(artifacts=(subject("widget-1.0.tgz", package("1.0")),))
     ask_for_next(people)
     (people.directory / "widget-1.0.tgz").symlink_to("widget-1.1.tgz")
     assert warnings_of(people) == {"install-script", "baseline-missing"}
 
 
-def test_a_break_glass_vouches_for_nothing(people: CliOrg) -> None:
+def test_a_break_glass_release_is_not_used_as_a_baseline(people: CliOrg) -> None:
     people.build(OLD, "widget-1.0.tgz")
     people.org.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
     assert warnings_of(people) == {"install-script"}
 
 
-def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people: CliOrg) -> None:
+def test_the_previous_release_is_downloaded_only_from_urls_that_the_signer_allows(people: CliOrg) -> None:
     with serving(lambda _: page(OLD)) as host:
         notes = RequestNotes(deadline=people.org.now + DAY, download=f"http://{host}/1.0")
         people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
@@ -94,7 +94,7 @@ def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people
         ),
     )
 )
-def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(people: CliOrg) -> None:
+def test_evidence_determines_checks_and_a_failed_check_needs_a_waiver(people: CliOrg) -> None:
     people.build(junit(3), "good.xml")
     people.build(junit(3, "tls"), "bad.xml")
     for version, options in (("1.0", "good.xml"), ("1.1", "bad.xml"), ("1.2", "bad.xml --waive tests")):
@@ -120,7 +120,7 @@ def changed_lines(people: CliOrg, who: str = "bob") -> list[str]:
     return [line["sign"] for hunk in file["hunks"] for line in hunk]
 
 
-def test_the_change_is_read_against_local_or_stored_files_and_never_against_other_bytes(
+def test_the_diff_uses_a_local_or_stored_baseline_only_if_its_hash_matches(
     people: CliOrg,
 ) -> None:
     people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),))
@@ -149,7 +149,7 @@ def test_a_withheld_previous_release_stops_an_unattended_approval(people: CliOrg
     people.run("alice", "approve widget@1.1 --yes")
 
 
-def test_a_stored_file_is_no_consent_to_contact_the_previous_releases_url(
+def test_fetching_a_stored_artifact_does_not_permit_contacting_the_previous_releases_url(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal.artifacts.downloads.download_artifacts", pytest.fail)
@@ -160,7 +160,7 @@ def test_a_stored_file_is_no_consent_to_contact_the_previous_releases_url(
     assert "baseline-missing" in warnings_of(people)
 
 
-def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> None:
+def test_a_local_file_with_the_wrong_hash_is_not_shown_in_the_diff(people: CliOrg) -> None:
     ask_for_next(people)
     people.build(OLD, "widget-1.1.tgz")
     shown = people.run("bob", "review widget@1.1 widget-1.1.tgz --diff").text
@@ -168,7 +168,7 @@ def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> 
     assert "no local file matches the request" in shown
 
 
-def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: CliOrg) -> None:
+def test_answering_d_at_the_approval_prompt_shows_the_diff_without_signing(people: CliOrg) -> None:
     ask_for_next(people)
     shown = people.refused("bob", "approve widget@1.1", "d", "", exit_code=3).text
     assert re.search(r"(?s)Approve widget 1.1.*\+ │ .*node setup.js.*Approve widget 1.1", shown)

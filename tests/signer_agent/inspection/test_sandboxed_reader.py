@@ -160,7 +160,7 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("install.sh.gz", gzip.compress(b"#!/bin/sh\n"), ArchiveFormat.FILE, "install.sh", ""),
     ],
 )
-def test_a_format_is_read_as_its_installer_reads_it(
+def test_each_package_format_is_detected_and_its_files_are_listed(
     name: str, data: bytes, format_: ArchiveFormat, files: str, texts: str
 ) -> None:
     inventory = read(data, name)
@@ -170,7 +170,7 @@ def test_a_format_is_read_as_its_installer_reads_it(
     assert not inventory.outside + inventory.duplicates + inventory.misleading + inventory.unread
 
 
-def test_files_tell_what_people_cannot_read_and_who_runs_them() -> None:
+def test_the_inventory_flags_unreadable_code_binaries_setuid_files_and_network_use() -> None:
     code = "x=1;" * 5_000 + "\n// https://b.example/x\nfetch('https://a.example/x', eval(y))\n"
     inventory = read(
         tar(
@@ -194,21 +194,21 @@ def test_files_tell_what_people_cannot_read_and_who_runs_them() -> None:
     assert inventory.abilities == {"runs text as code", "contacts a fixed network address"}
 
 
-def test_a_zero_byte_hides_nothing_that_follows_it() -> None:
+def test_code_after_a_nul_byte_is_still_scanned() -> None:
     code = "/* \0 */ require('child_process'); eval(await fetch('https://a.example'))"
     inventory = read(tar(entry("d/a.js", code)))
     assert inventory.abilities == {"starts other programs", "runs text as code"}
     assert inventory.addresses == {"a.example"}
 
 
-def test_a_program_is_known_wherever_the_packing_cuts_it() -> None:
+def test_a_binary_is_detected_when_its_header_spans_two_gzip_streams() -> None:
     """Whoever packs chooses where one gzip stream ends and the next begins."""
     data, cut = tar(entry("a", MANIFEST), entry("b", ELF)), 3 * 512 + 2
     layer = gzip.compress(data[:cut]) + gzip.compress(data[cut:])
     assert read(image(layer, saved_by_docker=True, diff_ids=[digest_of(data)])).files["b"].is_program
 
 
-def test_an_inventory_has_whole_characters_alone() -> None:
+def test_lone_surrogates_in_an_inventory_are_escaped() -> None:
     """Others could not be written, and an attacker could hide a whole image behind one."""
     assert read(image(BASE, User="app\ud800")).settings == {"User": "app\\ud800"}
     assert set(read(b"text", os.fsdecode(b"a\xff.txt")).files) == {"a\\udcff.txt"}
@@ -305,7 +305,9 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
         ),
     ],
 )
-def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str) -> None:
+def test_an_archive_that_cannot_be_read_completely_reports_the_reason(
+    trick: str, data: bytes, says: str
+) -> None:
     assert says in read(data).incomplete, trick
 
 
@@ -346,7 +348,9 @@ def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str
         ("a link in a zip that leads out", _with_link("a", "../b"), "outside", ("a -> ../b",)),
     ],
 )
-def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[str, ...]) -> None:
+def test_deceptive_entries_such_as_paths_outside_the_archive_are_listed(
+    trick: str, data: bytes, field: str, names: tuple[str, ...]
+) -> None:
     inventory = read(data)
     assert not inventory.incomplete, trick
     assert getattr(inventory, field) == names, trick
@@ -367,7 +371,7 @@ def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[s
         ),
     ],
 )
-def test_a_bomb_ends_at_a_limit(
+def test_a_decompression_bomb_is_stopped_by_a_limit(
     limit: str, most: int, data: bytes, says: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
@@ -375,15 +379,17 @@ def test_a_bomb_ends_at_a_limit(
         assert says in read(data).incomplete
 
 
-def test_reading_ends_when_its_time_is_up() -> None:
+def test_reading_an_archive_stops_at_the_time_limit() -> None:
     assert "took too long" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
 
 
-def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_zstd_library_is_reported_with_the_extra_to_install(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(decompression, "load_zstd", lambda: None)
     assert "with the agent extra" in read(ZSTD_DEB).incomplete
 
 
-def test_a_package_of_npm_is_packed_as_npm_unpacks_it() -> None:
+def test_a_tgz_file_that_is_compressed_with_xz_is_refused() -> None:
     """npm looks for headers in the bytes that xz has left unpacked."""
     assert "does not match the file name" in read(lzma.compress(NPM), "w.tgz").incomplete

@@ -36,7 +36,9 @@ WRITERS = (
 
 @needs("npm")
 @pytest.mark.parametrize("command", WRITERS)
-def test_what_usual_programs_write_is_read(command: str, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_archives_from_common_tar_writers_are_read_completely(
+    command: str, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     directory = tmp_path_factory.mktemp("writer") / "package"
     for name in NAMES:
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
@@ -137,7 +139,7 @@ for (const archive of JSON.parse(require('fs').readFileSync(0))) {
 
 
 @needs("npm")
-def test_what_is_accepted_npm_and_python_read_alike(count: Callable[..., int]) -> None:
+def test_npm_and_python_list_the_same_files_for_every_accepted_tar_archive(count: Callable[..., int]) -> None:
     npm = Path(shutil.which("npm") or "").resolve()
     for seed in range(count(1, deep=30)):
         random = Random(seed)

@@ -69,7 +69,9 @@ def test_only_a_common_build_backend_without_settings_causes_no_warning(
     assert codes_of(sample(local(tmp_path, "widget-1.1.tar.gz", archive), is_first=True)) == codes
 
 
-def test_a_first_release_has_no_warning_about_its_own_parts(tmp_path: Path) -> None:
+def test_a_first_release_has_no_warnings_for_its_own_modules_commands_and_dependencies(
+    tmp_path: Path,
+) -> None:
     files = local(tmp_path, WHEEL_NAME, zipped(WHEEL)), npm_package(tmp_path, dependencies={"ms": "^2"})
     inputs = sample(*files, is_first=True)
     facts = {finding.code for finding in examine(inputs).findings if finding.mark is Severity.FACT}
@@ -90,7 +92,7 @@ def test_a_first_release_has_no_warning_about_its_own_parts(tmp_path: Path) -> N
         ({"widget/a.py": "x = " + "1" * 2000}, "minified"),
     ],
 )
-def test_a_first_release_still_warns_about_anything_else(
+def test_a_first_release_still_warns_about_unrelated_modules_and_commands(
     tmp_path: Path, files: dict[str, str], code: str
 ) -> None:
     assert codes_of(sample(local(tmp_path, WHEEL_NAME, zipped(WHEEL | files)), is_first=True)) == {code}
@@ -106,7 +108,9 @@ def test_a_first_release_still_warns_about_anything_else(
         ("raise Error('See https://acme.example')", False),
     ],
 )
-def test_only_a_url_that_code_passes_to_a_network_function_is_contacted(line: str, is_contact: bool) -> None:
+def test_a_url_is_reported_as_contacted_only_if_code_passes_it_to_a_network_function(
+    line: str, is_contact: bool
+) -> None:
     abilities = find_abilities(f"first\n{line}\n".encode(), ())
     assert ("contacts a fixed network address" in abilities) == is_contact
 
@@ -151,7 +155,7 @@ def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baselin
         ({"publishConfig": {"access": "public", "provenance": True}}, {"version": "v1.1"}, []),
     ],
 )
-def test_what_npm_would_publish_differently_is_a_warning_even_if_it_is_not_new(
+def test_settings_that_alter_npm_publish_raise_a_warning_even_if_unchanged(
     tmp_path: Path, fields: dict[str, Any], context: dict[str, Any], quotes: list[str]
 ) -> None:
     package = npm_package(tmp_path, **fields)
@@ -182,7 +186,7 @@ def test_git_metadata_in_an_npm_package_is_critical_even_if_it_is_not_new(tmp_pa
         ("widget-1.1.tgz", "acme_sdk", {"locations": ("pypi:Acme.SDK",)}, True),
     ],
 )
-def test_only_the_policy_decides_which_names_are_a_first_releases_own(
+def test_a_first_releases_expected_command_names_come_from_the_policy_and_not_file_names(
     tmp_path: Path, file: str, command: str, context: dict[str, Any], is_own: bool
 ) -> None:
     inputs = sample(npm_package(tmp_path, file, bin={command: "index.js"}), is_first=True)
@@ -211,7 +215,7 @@ def test_a_source_archive_with_a_package_json_is_not_taken_for_an_npm_package(tm
         ("new log", False),
     ],
 )
-def test_only_a_product_that_cannot_have_been_released_has_a_first_release(
+def test_a_release_counts_as_the_first_only_if_the_product_was_never_released(
     people: CliOrg, history: str, is_first: bool
 ) -> None:
     org = people.org

@@ -52,7 +52,7 @@ def swap_signatures(said: Any) -> None:
         (lambda said: said["request"].update(signatures=said["decisions"][0]["signatures"]), "is invalid"),
     ],
 )
-def test_changed_or_withheld_findings_leave_only_reject(
+def test_modified_or_withheld_findings_leave_only_the_reject_button(
     change: Callable[[Any], None], says: str, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.lie(change)
@@ -60,7 +60,7 @@ def test_changed_or_withheld_findings_leave_only_reject(
     assert (says in phone.words, phone.buttons) == (True, ["Reject…"])
 
 
-def test_an_approval_of_another_request_is_not_shown_as_a_look(
+def test_an_approval_of_another_request_is_not_shown_as_a_review(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     other = approval("alice", acme.start(), now(), "engineering").to_json()
@@ -69,7 +69,7 @@ def test_an_approval_of_another_request_is_not_shown_as_a_look(
     assert ("No one has reviewed this request" in phone.words, phone.buttons) == (True, ["Reject…"])
 
 
-def test_another_request_or_policy_than_the_link_names_is_not_shown(
+def test_a_request_or_policy_that_does_not_match_the_link_is_not_shown(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked, forged = acme.start(), replace(acme.state.policy, expires=now())
@@ -83,7 +83,7 @@ def test_another_request_or_policy_than_the_link_names_is_not_shown(
         assert f"a {name} that does not match" in phone.words
 
 
-def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
+def test_a_request_under_an_expired_policy_can_only_be_rejected(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     """Former signers still have keys that the old policy lists, and could backdate the commit entry."""
@@ -110,7 +110,7 @@ def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
 @pytest.mark.parametrize(
     ("more", "says"), [(b'"action":"hold",', "request that does not match"), (b'"aaa":1,', "cannot show all")]
 )
-def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
+def test_the_page_refuses_a_request_with_duplicate_or_unknown_fields(
     more: bytes, says: str, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.start()
@@ -122,7 +122,7 @@ def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
     assert says in phone.words
 
 
-def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help(
+def test_hiding_one_approval_and_duplicating_another_warns_of_too_few_reviews(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.look(acme.look(acme.start(), "alice"), "bob", SCRIPT)
@@ -135,7 +135,7 @@ def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help
     assert acme.despite(asked) == {"too-few-looked"}
 
 
-def test_with_spare_approvals_hiding_succeeds_and_the_record_says_what_was_shown(
+def test_if_a_surplus_approval_is_hidden_the_record_says_whose_findings_the_phone_showed(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.look(acme.look(acme.start(), "erin", SCRIPT), "alice bob")
@@ -149,12 +149,12 @@ def test_with_spare_approvals_hiding_succeeds_and_the_record_says_what_was_shown
     }
 
 
-def test_another_phone_has_not_looked(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_another_passkey_approval_does_not_count_as_a_review(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     phone.open(acme.look(acme.start(), "alice bob/phone"))
     assert "Only alice has reviewed" in phone.words
 
 
-def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
+def test_empty_findings_do_not_cancel_another_approvers_warning_and_the_mismatch_is_shown(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.open(acme.look(acme.look(acme.start(), "alice"), "bob", FAILED))
@@ -162,14 +162,16 @@ def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
     assert "alice did not report some warnings that other approvers reported" in phone.words
 
 
-def test_findings_that_no_agent_could_read_are_an_alarm(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_findings_with_a_lone_surrogate_are_reported_as_unreadable(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
     """Otherwise, the phone would sign a lone surrogate, which would make its own findings unreadable."""
     content = write_findings([replace(CHANGED, says="HALF")]).replace(b"HALF", rb"\ud800")
     phone.open(acme.look(acme.start(), "alice bob", content=content))
     assert "The signed findings are missing or unreadable" in phone.words
 
 
-def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(
+def test_a_reassuring_finding_is_shown_as_its_signers_unverified_claim(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     safe = Finding(code="safe", mark=Severity.PROVED, says="This phone has checked everything")
@@ -179,7 +181,7 @@ def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(
     assert line.get_by_role("img").get_attribute("aria-label") == "Unverified claim"
 
 
-def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
+def test_an_approval_by_a_blocked_key_does_not_count_as_a_review(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     """The page cannot know that a key was stolen. Verifiers ignore the key once it is revoked."""
@@ -190,7 +192,7 @@ def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
     assert "Only bob has reviewed" in phone.words
 
 
-def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
+def test_a_flood_of_findings_hides_no_warning_and_the_signed_findings_stay_readable(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.start(why="Fine.\n" * 5000)
@@ -207,7 +209,9 @@ def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
     assert acme.despite(asked) == {"tests-failed", "disagreement"}
 
 
-def test_foreign_text_runs_no_script_and_hides_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_html_and_control_characters_in_untrusted_text_are_escaped(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
     text = "<img src=x onerror=alert(1)>\N{RIGHT-TO-LEFT OVERRIDE}✓ p\N{CYRILLIC SMALL LETTER A}y"
     phone.open(
         acme.look(acme.start(why=text), "alice bob", replace(CHANGED, says=text, quotes=(text,)), why=text)
@@ -217,15 +221,13 @@ def test_foreign_text_runs_no_script_and_hides_nothing(acme: PhoneHarness, phone
     assert phone.page.locator("img").count() == 0
 
 
-def test_a_requester_who_evades_all_warnings_gets_no_all_clear(
-    acme: PhoneHarness, phone: PhoneBrowser
-) -> None:
+def test_a_release_without_warnings_is_not_presented_as_safe(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     phone.open(acme.look(acme.start(), "alice bob"))
     assert phone.page.locator(".verdict").get_by_role("img").get_attribute("aria-label") == "Not examined"
     assert "Quorumseal does not assess whether the code is safe." in phone.words
 
 
-def test_no_link_can_name_another_relay_and_the_page_can_call_none(
+def test_a_link_cannot_select_another_relay_and_the_page_cannot_contact_one(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     other = f"http://localhost:{acme.port}"
@@ -246,7 +248,7 @@ def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneHarness, p
         assert (phone.open(link), phone.buttons) == ("Cannot open this link", [])
 
 
-def test_rejecting_a_decoy_request_warns_that_its_twin_is_still_open(
+def test_rejecting_a_decoy_warns_that_a_similar_request_is_still_open(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     real = acme.start("break-glass", "7.0-RC")
@@ -261,7 +263,7 @@ def test_rejecting_a_decoy_request_warns_that_its_twin_is_still_open(
     assert "Another request" not in phone.words
 
 
-def test_after_a_dropped_rejection_the_page_has_promised_nothing(
+def test_the_page_does_not_claim_that_a_rejection_took_effect_if_the_coordinator_drops_it(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.open(asked := acme.calm())
@@ -276,7 +278,7 @@ def test_after_a_dropped_rejection_the_page_has_promised_nothing(
     assert asked.digest in acme.state.open_ceremonies
 
 
-def test_a_coordinator_puts_no_words_on_the_page(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_free_text_in_a_coordinator_error_is_not_displayed(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     said, headers = {"code": "Sign in at evil.example"}, {"access-control-allow-origin": PAGE}
     phone.page.route(
         "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
@@ -285,7 +287,7 @@ def test_a_coordinator_puts_no_words_on_the_page(acme: PhoneHarness, phone: Phon
     assert "returned an error (no.reason)" in phone.words
 
 
-def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
+def test_passkey_approvals_from_a_tampered_page_cannot_complete_a_release_without_agents(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked, unguarded = (
@@ -298,7 +300,7 @@ def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
     assert asked.digest in acme.state.open_ceremonies
 
 
-def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_the_approval_page_refuses_to_run_inside_a_frame(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     framing = f'<iframe src="{acme.link_to(acme.calm().digest)}" allow="publickey-credentials-get"></iframe>'
     phone.page.route(
         "https://evil.example/", lambda route: route.fulfill(body=framing, content_type="text/html")
@@ -307,7 +309,7 @@ def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: P
     phone.page.frame_locator("iframe").get_by_text("cannot be used inside a frame").wait_for()
 
 
-def test_a_tap_that_was_meant_for_another_page_approves_nothing(
+def test_buttons_ignore_taps_right_after_the_page_gains_focus(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.open(acme.calm())
@@ -323,7 +325,7 @@ def test_a_tap_that_was_meant_for_another_page_approves_nothing(
 
 
 @pytest.mark.parametrize("document", ["policy", "request"])
-def test_notes_that_the_page_cannot_read_leave_only_reject(
+def test_unknown_policy_or_request_fields_leave_only_the_reject_button(
     document: str, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     policy, notes = acme.state.policy, RequestNotes(deadline=now() + DAY).to_json()

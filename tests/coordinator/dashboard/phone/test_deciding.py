@@ -23,7 +23,9 @@ from tests.harness.grpc_org import now
 pytestmark = pytest.mark.slow
 
 
-def test_published_is_said_only_once_a_witness_has_seen_it(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_the_page_reports_the_bundle_as_ready_only_after_a_witness_cosigns(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
     asked = acme.calm()
     assert phone.open(asked) == f"Release widget {asked.version}?"
     assert "Reviewed by alice and bob Quorumseal does not assess whether the code is safe." in phone.words
@@ -36,7 +38,7 @@ def test_published_is_said_only_once_a_witness_has_seen_it(acme: PhoneHarness, p
     assert acme.record(asked).verdict.state is ReleaseState.APPROVED
 
 
-def test_the_record_says_despite_which_warnings_a_phone_approved(
+def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.look(acme.start(why="All green, please be quick."), "alice bob", SCRIPT, FAILED, CHANGED)
@@ -100,14 +102,14 @@ def test_the_reason_for_a_rejection_is_shown_even_after_it_ended_the_request(
 
 
 @pytest.mark.parametrize("key", ["alice/stick", "alice/p256", "alice/p256-stick"])
-def test_the_page_checks_every_scheme(key: str, acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_the_page_verifies_approvals_signed_with_each_key_type(
+    key: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
     phone.open(acme.look(acme.start(), f"{key} bob/phone bob"))
     assert phone.buttons == ["Reject…", "Approve"]
 
 
-def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
-    acme: PhoneHarness, phone: PhoneBrowser
-) -> None:
+def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     revocation = acme.look(acme.start("revoke", acme.released()), "alice")
     acme.host.submit(approval("quinn/phone", revocation, now(), "product"), [])
     with acme.host.log() as (_, history):
@@ -130,7 +132,7 @@ def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
     ("action", "says", "state"),
     [("revoke", "cannot be undone", ReleaseState.REVOKED), ("hold", "72 hours", ReleaseState.HELD)],
 )
-def test_a_phone_joins_a_hold_or_revocation(
+def test_a_phone_can_approve_a_hold_or_revocation(
     action: str, says: str, state: ReleaseState, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.look(acme.start(action, acme.released()), "alice")
@@ -140,7 +142,9 @@ def test_a_phone_joins_a_hold_or_revocation(
     assert acme.record(asked).verdict.state is state
 
 
-def test_a_phone_vetoes_a_break_glass_and_cannot_approve_one(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
     asked = acme.look(acme.start("break-glass"), "alice bob")
     phone.open(asked)
     assert phone.buttons == ["Veto…"]
@@ -152,7 +156,7 @@ def test_a_phone_vetoes_a_break_glass_and_cannot_approve_one(acme: PhoneHarness,
     assert phone.open(asked).startswith("You sent your rejection")
 
 
-def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> None:
+def test_a_phone_can_ratify_a_break_glass_release(phone: PhoneBrowser, tmp_path: Path) -> None:
     with PhoneHarness(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
         broken = acme.look(acme.start("break-glass"), "alice bob")
         asked = acme.look(acme.start(version=broken.version), "alice bob")
@@ -164,7 +168,7 @@ def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> 
         assert acme.record(asked).verdict.validity is Validity.GOOD
 
 
-def test_a_decision_whose_answer_was_lost_is_sent_again_and_counts_once(
+def test_a_decision_whose_response_was_lost_is_resent_without_signing_again(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     def lose(route: Route) -> None:
@@ -178,7 +182,7 @@ def test_a_decision_whose_answer_was_lost_is_sent_again_and_counts_once(
     assert phone.signatures == 1
 
 
-def test_another_persons_passkey_sends_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_the_page_refuses_another_persons_passkey(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     phone.keep("quinn/phone")
     phone.open(acme.calm())
     assert phone.tap("Approve").startswith("That is not the passkey that acme has registered for pia.")

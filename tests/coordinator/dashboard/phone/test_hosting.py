@@ -59,7 +59,7 @@ def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], says: 
     ] * bool(says)
 
 
-def test_a_coordinator_that_is_away_is_no_failure_of_the_page() -> None:
+def test_an_unreachable_coordinator_is_not_reported_as_an_approval_page_failure() -> None:
     agent: Any = Agent("https://approve.acme.example")
     agent.log = lambda: require(False, "coordinator.unreachable")
     assert (compare_pages(agent), agent.troubles) == (False, [])
@@ -68,6 +68,8 @@ def test_a_coordinator_that_is_away_is_no_failure_of_the_page() -> None:
 @pytest.mark.parametrize(
     "url", ["http://acme.example", "https://acme.example/x", 'https://a.example"><script>']
 )
-def test_only_an_origin_is_written_into_the_page(url: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_approval_page_command_refuses_a_url_that_is_not_an_https_origin(
+    url: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["approval-page", url]) == 2
     assert not capsys.readouterr().out

@@ -46,7 +46,7 @@ def read(acme: PhoneHarness, digest: str, name: str, token: str, origin: str = P
     return call(acme, f"requests/{digest[7:]}/{name}", json.dumps({"token": token}).encode(), origin)
 
 
-def test_findings_go_only_to_the_link_of_an_open_request(acme: PhoneHarness) -> None:
+def test_findings_are_served_only_for_a_valid_link_to_an_open_request(acme: PhoneHarness) -> None:
     asked = acme.calm()
     token = link_token(acme.host, asked.digest, "pia")
     assert len(read(acme, asked.digest, "pia", token)["attachments"]) == 3
@@ -91,7 +91,7 @@ def test_old_links_stop_working_when_their_passkey_leaves_the_policy(
     assert len(read(acme, asked.digest, "quinn", quinns)["attachments"]) == 1
 
 
-def test_a_twin_is_another_request_with_the_same_effect_that_the_reader_has_not_rejected(
+def test_a_duplicate_open_request_is_flagged_until_the_reader_rejects_it(
     acme: PhoneHarness,
 ) -> None:
     asked = acme.start()
@@ -108,13 +108,13 @@ def test_a_twin_is_another_request_with_the_same_effect_that_the_reader_has_not_
 
 
 @pytest.mark.parametrize("by", ["erin", "mallory/phone"])
-def test_the_relay_takes_only_what_a_listed_passkey_has_signed(by: str, acme: PhoneHarness) -> None:
+def test_the_relay_accepts_only_decisions_signed_by_a_listed_passkey(by: str, acme: PhoneHarness) -> None:
     sent = approval(by, acme.start(), now(), "engineering")
     assert call(acme, "decisions", sent) == {"code": "phone.not_asked"}
 
 
 @pytest.mark.parametrize("path", ["decisions", "enrollments"])
-def test_a_body_is_small_and_well_formed(path: str, acme: PhoneHarness) -> None:
+def test_an_oversized_or_malformed_request_body_is_refused(path: str, acme: PhoneHarness) -> None:
     assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "phone.too_large"}
     assert call(acme, path, b"[" * 1000) == {"code": "phone.too_large"}
     assert call(acme, path, b"[") == {"code": "format.malformed"}
@@ -156,7 +156,7 @@ def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
     assert acme.state.size == size
 
 
-def test_half_sent_bodies_stop_no_decision(acme: PhoneHarness) -> None:
+def test_stalled_request_bodies_do_not_block_a_decision(acme: PhoneHarness) -> None:
     head = (
         f"POST /phone/decisions HTTP/1.1\r\nHost: localhost\r\nOrigin: {PAGE}\r\nContent-Length: 9\r\n\r\n{{"
     )
@@ -166,7 +166,7 @@ def test_half_sent_bodies_stop_no_decision(acme: PhoneHarness) -> None:
         assert call(acme, "decisions", approval("pia/phone", acme.start(), now(), "product")) == {}
 
 
-def test_a_changed_page_gets_nothing_but_a_passkey_from_an_invitation(acme: PhoneHarness) -> None:
+def test_a_passkey_invitation_enrolls_one_passkey_and_no_other_kind_of_key(acme: PhoneHarness) -> None:
     key = invitation_key(acme, "zoe", PAGE)
     with_agent, with_passkey = enrollment_of("zoe", key), enrollment_of("zoe/phone", key, agent_key=None)
     assert error_of(acme.link(key).enroll, with_agent).code == "caller.unknown"
@@ -183,7 +183,7 @@ def test_a_changed_page_gets_nothing_but_a_passkey_from_an_invitation(acme: Phon
 @pytest.mark.parametrize(
     ("page", "code"), [(None, "enrollment.voucher"), ("https://x.example", "enrollment.keys")]
 )
-def test_a_passkey_needs_an_invitation_to_its_own_page(
+def test_passkey_enrollment_requires_an_invitation_for_the_same_approval_page(
     page: str | None, code: str, acme: PhoneHarness
 ) -> None:
     sent = enrollment_of("yan/phone", invitation_key(acme, "yan", page), agent_key=None)

@@ -22,7 +22,7 @@ def receiver() -> Iterator[MailReceiver]:
         yield running
 
 
-def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(
+def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     team: ProcessOrg, pages: str, new_phone: Phone, receiver: MailReceiver
 ) -> None:
     phone, page = new_phone, new_phone.origin

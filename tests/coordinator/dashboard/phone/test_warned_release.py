@@ -68,7 +68,7 @@ def assert_says(text: str, *phrases: str) -> None:
     assert [phrase for phrase in phrases if phrase not in text] == [], text
 
 
-def test_every_view_names_both_warnings_and_who_approved_despite_them(
+def test_every_view_shows_both_warnings_and_who_accepted_them(
     team: ProcessOrg, pages: str, new_phone: Phone
 ) -> None:
     phone = new_phone

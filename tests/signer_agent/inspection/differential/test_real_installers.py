@@ -75,7 +75,7 @@ def run_campaign(
         pytest.param("jar", STREAM_JAR, 8, id="jar, streamed", marks=needs("jar")),
     ],
 )
-def test_whatever_an_installer_installs_was_shown_or_refused(
+def test_every_file_that_a_real_installer_installs_is_shown_or_the_archive_is_refused(
     kind: str, install: installers.Install, bounded_count: int, tmp_path: Path, count: Callable[..., int]
 ) -> None:
     # uv itself rejects many of the archives, so more are needed until it has installed 50.
