@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The audit add-on, which verifies the whole transparency log and reports on what the log contains.
+"""The auditor's tools, which verify the whole transparency log and report on what the log contains.
 
 An audit reports two kinds of problems: rule violations and exceptions. A *rule violation* is something that
 an honest coordinator never does, such as approving a release during its veto window. An *exception* is a

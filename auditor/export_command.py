@@ -39,7 +39,6 @@ from auditor.pack import (
 )
 from auditor.queries.summary import AuditSummary, summary_json, verdict_of
 from auditor.screens import draw_coverage
-from quorumseal.addon_api.host_interfaces import AgentHost, open_host
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
@@ -55,6 +54,7 @@ from quorumseal.statements.notes import find_ticket
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
+from signer_agent.context import AgentContext, open_context
 
 ABOUT: Final = """\
 Write an audit pack to a new directory. The pack contains the whole log, and
@@ -136,13 +136,13 @@ def _stream(source: LogSource, options: Options) -> int:
         raise UserFacingError("usage.arguments", reason, next_step)
     position: int = options.position
     if options.follow:
-        with open_host(options) as host:
-            follow_log(host, position)
+        with open_context(options) as context:
+            follow_log(context, position)
     elif source.copy is None:
-        with open_host(options) as host, host.log():
-            state, history = _read_all_logs(host)
+        with open_context(options) as context, context.log():
+            state, history = _read_all_logs(context)
             _check_position(position, state.size)
-            write_entries(host.entries(position), position, history)
+            write_entries(context.entries(position), position, history)
     else:
         with open_audit(source, options) as audit:
             _check_position(position, audit.state.size)
@@ -150,11 +150,11 @@ def _stream(source: LogSource, options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_all_logs(host: AgentHost) -> tuple[LogState, LogHistory]:
+def _read_all_logs(context: AgentContext) -> tuple[LogState, LogHistory]:
     """Return the log from the oldest entry that still exists, so that every run numbers the entries alike."""
-    if (error := host.read_all_logs()) and error.code != "log.missing":
+    if (error := context.read_all_logs()) and error.code != "log.missing":
         raise error
-    return host.stored_log()
+    return context.stored_log()
 
 
 def _check_position(position: int, size: int) -> None:
@@ -199,7 +199,7 @@ _WAIT_SECONDS: Final = 30
 _RETRY_SECONDS: Final = 2
 
 
-def follow_log(host: AgentHost, position: int) -> None:
+def follow_log(context: AgentContext, position: int) -> None:
     """Print entries until interrupted.
 
     Printing is retried while the coordinator is unreachable, and any other error is raised.
@@ -207,9 +207,9 @@ def follow_log(host: AgentHost, position: int) -> None:
     wait, is_unreachable = 0, False
     while True:
         try:
-            with host.log(wait_seconds=wait):
-                _, history = _read_all_logs(host)
-                position = write_entries(host.entries(position), position, history)
+            with context.log(wait_seconds=wait):
+                _, history = _read_all_logs(context)
+                position = write_entries(context.entries(position), position, history)
             wait, is_unreachable = _WAIT_SECONDS, False
         except QuorumsealError as error:
             if error.code != "coordinator.unreachable":

@@ -22,7 +22,6 @@ from auditor.log_verification.split_views import (
 )
 from auditor.log_verification.temporary_store import open_temporary_store
 from auditor.pack import read_manifest, read_pack
-from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, format_timestamp
@@ -32,6 +31,8 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.trust_context import read_trust_file
+from signer_agent.agent import add_agent_options
+from signer_agent.context import AgentContext, open_context
 
 
 class SourceOptions(AgentOptions, PeriodOptions):
@@ -85,7 +86,7 @@ def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
         parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
     parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
     add_period_options(parser)
-    add_host_options(parser)
+    add_agent_options(parser)
 
 
 class AgainstOption:
@@ -111,12 +112,12 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
     trust = None if source.trust is None else read_trust_file(source.trust)
     with ExitStack() as stack:
         if source.copy is None:
-            host = stack.enter_context(open_host(options))
-            pinned = trust.root if trust else host.pinned
-            sync_error = _try_sync(host)
-            earlier_logs_error = host.read_all_logs()
-            replay = stack.enter_context(_replay(host.copy(), "Your copy of the log", pinned))
-            attachments = None if sync_error else host.attachments
+            context = stack.enter_context(open_context(options))
+            pinned = trust.root if trust else context.pinned
+            sync_error = _try_sync(context)
+            earlier_logs_error = context.read_all_logs()
+            replay = stack.enter_context(_replay(context.copy(), "Your copy of the log", pinned))
+            attachments = None if sync_error else context.attachments
             audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
             if sync_error is not None:
                 _record_sync_error(audit, sync_error)
@@ -141,18 +142,18 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
         yield audit
 
 
-def _try_sync(host: AgentHost) -> QuorumsealError | None:
+def _try_sync(context: AgentContext) -> QuorumsealError | None:
     """Update the agent's replica, and return the error if that fails.
 
     An outdated replica is still audited, because it may contain proof of the coordinator's misbehavior. The
     error from the update is raised only if the local replica of the log cannot be read either.
     """
     try:
-        with host.log():
+        with context.log():
             return None
     except QuorumsealError as error:
         try:
-            next(host.copy(), None)
+            next(context.copy(), None)
         except QuorumsealError:
             raise error from None
         return error
@@ -171,8 +172,8 @@ def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None
 
 def _find_pinned_root(options: SourceOptions) -> str:
     try:
-        with open_host(options) as host:
-            return host.pinned
+        with open_context(options) as context:
+            return context.pinned
     except QuorumsealError:
         reason = "No trust file was specified. Anyone can fabricate a log, so the audit requires one"
         next_step = "Add --trust FILE, using a trust file that you obtained separately from the log."

@@ -5,7 +5,7 @@ An audit pack is a directory that contains the whole log and the reports for one
 not signed. A pack's files are a deterministic function of its log, its attachments, and its manifest, so a
 pack is verified by regenerating it and comparing every byte.
 
-The pack also contains static web pages if the dashboard add-on, which renders the pages, is installed.
+The pack also contains static web pages if Jinja, which renders the pages, is installed.
 """
 
 import hashlib
@@ -76,7 +76,7 @@ class PackManifest(Document):
     period: Inline[Period]
     sample: SampleSpec | None = None
     pages: bool | None = None
-    """True if the pack contains web pages, which requires the dashboard add-on."""
+    """True if the pack contains web pages, which requires Jinja."""
 
 
 class SizeOption:
@@ -122,7 +122,7 @@ def find_page_writer(audit: AuditContext, directory: Path) -> PackPageWriter | N
     """Return a writer for a pack's web pages, or None if they cannot be rendered."""
     try:
         return PackPageWriter(audit, directory)
-    except ModuleNotFoundError:  # The dashboard add-on or its template library is not installed.
+    except ModuleNotFoundError:  # Jinja is not part of the base installation.
         return None
 
 
@@ -236,8 +236,8 @@ def find_pack_differences(audit: AuditContext, directory: str) -> tuple[list[str
         manifest = read_manifest(directory)
         summary = write_pack(audit, manifest.sample, rebuilt, with_pages=bool(manifest.pages))
         if manifest.pages and not (rebuilt / PAGES).exists():
-            reason = f"Cannot verify the web pages in {shell_quote(directory)} without the dashboard add-on"
-            raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the dashboard add-on.")
+            reason = f"Cannot verify the web pages in {shell_quote(directory)} without Jinja"
+            raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the agent extra.")
         expected = sorted(_list_files(rebuilt))
         known = set(expected)
         unexpected = islice((name for name in _list_files(given) if name not in known), _MAX_UNEXPECTED_FILES)

@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Quorumseal library, which the coordinator, the signers' agents, and the add-ons all build on.
+"""The library that the coordinator, the signer agent, and the auditor's tools share.
 
 To verify a release from a Python program, call ``quorumseal.verify()`` and catch
 ``quorumseal.QuorumsealError``.
 
-The subpackages form layers. At the bottom, ``proofs`` implements strict JSON, signatures, and transparency
-log proofs. ``kernel`` uses them to verify a release offline, ``rules`` decides which entries the log may
-contain, and ``record`` summarizes the history of a release. ``proofs``, ``kernel``, ``rules``, and ``record``
-do no input or output. The layers above them add policy changes (``governance``), private keys (``keys``), the
-gRPC protocol (``wire``), file and HTTP access (``system`` and ``artifacts``), and the command line
-(``terminal``, ``cli``, and ``consumer``). CONTRIBUTING.md describes every directory.
+The subpackages form layers, and the lowest layers do no input or output. ``proofs`` implements strict JSON,
+signatures, and transparency log proofs, and ``kernel`` uses them to verify a release offline. ``statements``
+defines what else people sign, ``replay`` derives the state from the log, ``rules`` decides which entries the
+coordinator appends, and ``record`` summarizes the history of a release. CONTRIBUTING.md describes every
+directory.
 """
 
 import sys

@@ -8,7 +8,7 @@ the coordinator, so the status of a release always comes from the replica.
 Commands start by opening an ``Agent`` (see ``agent``). That object combines the agent home directory
 (``home``), the replica (``replica``), and a connection to the coordinator. On an air-gapped computer,
 ``offline_transport`` replaces the connection with transfer files, and a connected agent exports and submits
-those files with ``offline_transfer``. Add-ons use the agent through ``addon_host``.
+those files with ``offline_transfer``. Services use the agent through ``context``.
 
 The commands are grouped by task. ``requests`` creates and manages requests, ``decisions`` approves and
 rejects them, ``releases`` shows and downloads the results, and ``organization`` manages members, keys, and

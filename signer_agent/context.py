@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal.addon_api.host_interfaces``, through which add-ons use the agent."""
+"""Gives background services and the audit access to an agent's verified log, but not to its signing key."""
 
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -8,10 +8,8 @@ from functools import partial
 from math import inf
 from pathlib import Path
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
@@ -19,16 +17,14 @@ from quorumseal.rpc.artifact_transfer import download_artifact
 from quorumseal.rpc.transfer_files import Item
 from quorumseal.rpc.transport import CoordinatorTimeBudget
 from quorumseal.statements.attachments import Attachment
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent, open_agent
 from signer_agent.replica.errors import explain
 
-add_host_options = add_agent_options
 
+class AgentContext:
+    """A thread-safe view of an agent.
 
-class AgentAddOnHost:
-    """Implements ``AgentHost``, whose docstrings describe the methods of this class.
-
-    An ``Agent`` is not thread-safe, so the host opens a separate agent for each thread. Like separate
+    An ``Agent`` is not thread-safe, so the context opens a separate agent for each thread. Like separate
     processes, the threads share only the agent home directory.
     """
 
@@ -46,37 +42,47 @@ class AgentAddOnHost:
 
     @property
     def settings_file(self) -> Path:
+        """The path of ``agent.toml``, in which each service has its own table."""
         return self._agent.home.settings_file
 
     @property
     def pinned(self) -> str:
+        """The digest of the root of trust that the agent's owner has confirmed."""
         return self._agent.trust.root
 
     @property
     def name(self) -> str:
+        """The name of the agent's owner."""
         return self._agent.settings.name
 
     @property
     def directory(self) -> Path:
+        """The agent home directory, in which a service may store files."""
         return self._agent.home.directory
 
     @property
     def fetch_prefixes(self) -> Sequence[str]:
+        """The ``fetch`` setting, which lists the permitted private addresses and image repositories."""
         return self._agent.settings.fetch
 
     @property
     def agent_key(self) -> PrivateKey:
+        """The agent key, which authenticates RPCs and cosigns the log but cannot approve releases.
+
+        A service must start everything that it signs with a prefix of its own (domain separation), so that
+        the signature cannot be reused for another purpose.
+        """
         return self._agent.agent_key
 
-    def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        """Send a message to the coordinator's part of an add-on, and return the response.
+    def call(self, service: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        """Send a message to a service in the coordinator, and return the response.
 
         If the RPC fails and the settings have changed, the next call opens a new agent, because
         ``quorumseal join`` may have saved a new address for the coordinator.
         """
         agent = self._agent
         try:
-            return agent.transport.call_add_on(add_on, message, wait_seconds=wait_seconds)
+            return agent.transport.call_add_on(service, message, wait_seconds=wait_seconds)
         except QuorumsealError:
             if agent.home.read_settings() != agent.settings:
                 self._agents.pop(threading.current_thread()).close()
@@ -84,15 +90,22 @@ class AgentAddOnHost:
 
     @contextmanager
     def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, LogHistory]]:
+        """Open the current state and history of the log.
+
+        This method may first wait up to ``wait_seconds`` for an entry that was added since the previous call.
+        """
         yield self._agent.sync(wait_seconds=wait_seconds), self._agent.history
 
     def stored_log(self) -> tuple[LogState, LogHistory]:
+        """Return the state and history in the agent's replica, without contacting the coordinator."""
         return self._agent.state, self._agent.history
 
     def read_all_logs(self) -> UserFacingError | None:
+        """Include the logs that the agent skipped, which changes all positions. Return the error, if any."""
         return self._agent.read_all_logs()
 
     def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
+        """Update the replica within a time limit, and return the error instead of raising it."""
         try:
             with self._limited_agent(seconds) as agent:
                 agent.sync()
@@ -103,33 +116,35 @@ class AgentAddOnHost:
         return None
 
     def download(self, digest: str, path: Path, *, max_bytes: int, seconds: float) -> None:
+        """Make ``path`` the file with this digest from the coordinator's storage, or raise an error."""
         with self._limited_agent(seconds) as agent:
             sha256 = bytes.fromhex(digest.removeprefix("sha256:"))
             download_artifact(agent.transport, sha256, str(path), room=max_bytes)
 
     def _limited_agent(self, seconds: float) -> Agent:
-        """Open a separate agent with its own time limit, so that a coordinator cannot stall the add-on."""
+        """Open a separate agent with its own time limit, so that a coordinator cannot stall the service."""
         agent = self._agent_factory()
         agent.time_budget = CoordinatorTimeBudget(seconds)
         return agent
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Return the available attachments that have these digests, keyed by digest."""
         return self._agent.attachments(digests)
 
-    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
-        self._agent.send(envelope, attachments)
-
-    def report(self, add_on: str, about: str, error: UserFacingError | None) -> bool:
-        before = self._last_errors.get((add_on, about))
-        self._last_errors[add_on, about] = error
+    def report(self, service: str, about: str, error: UserFacingError | None) -> bool:
+        """Record or clear a service's current error, as ``ErrorReporter`` describes."""
+        before = self._last_errors.get((service, about))
+        self._last_errors[service, about] = error
         return str(before) != str(error)
 
     def entries(self, position: int) -> Iterator[bytes]:
+        """Yield the log entries from ``position`` onward, as of the most recent call to ``log``."""
         replica = self._agent.history
         for log in replica.logs():
             yield from replica.entries(log, max(position - log.first, 0), log.size)
 
     def copy(self) -> Iterator[Item]:
+        """Yield all logs and the stored attachments, without fetching new entries first."""
         return self._agent.copy()
 
     def close(self) -> None:
@@ -140,11 +155,11 @@ class AgentAddOnHost:
 
 
 @contextmanager
-def open_host(options: AgentOptions) -> Iterator[AgentHost]:
-    """Open an add-on host for one command, without an overall time limit for the coordinator.
+def open_context(options: AgentOptions) -> Iterator[AgentContext]:
+    """Open a context for one command, without an overall time limit for the coordinator.
 
     An audit reads the whole log. With a time limit, it could mistake data that it had no time to download
     for data that is missing.
     """
-    with closing(AgentAddOnHost(partial(open_agent, options, waits_seconds=inf))) as host:
-        yield host
+    with closing(AgentContext(partial(open_agent, options, waits_seconds=inf))) as context:
+        yield context

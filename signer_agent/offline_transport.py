@@ -88,7 +88,7 @@ class OfflineTransport:
     def enroll(self, enrollment: Envelope) -> None:
         self._add(SignedItem(envelope=enrollment, is_enrollment=True))
 
-    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
+    def call_add_on(self, service: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
         raise _needs_network("This command")
 
     def close(self) -> None:

@@ -34,10 +34,6 @@ def output_of(line: str) -> str:
     return ended.stdout
 
 
-def test_a_release_succeeds_with_only_the_core_packages() -> None:
-    assert "1 passed" in output_of("scripts.without_add_ons")
-
-
 @pytest.mark.parametrize(
     "name",
     [

@@ -16,7 +16,6 @@ from typing import Any, Final, TypeVar, get_args
 
 import pytest
 
-from coordinator.release_key.policy_updates import PolicyReceipt
 from quorumseal.frozen import field_annotations
 from quorumseal.kernel.documents import NOTHING, Predicate, Subject, read_payload, read_payload_about
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType, Outcome
@@ -32,6 +31,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding, Findings, read_findings
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.platform_statement import DerivationStatement
+from quorumseal.release_key.policy_receipts import PolicyReceipt
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.cosignatures import CosignatureNote, open_cosignature

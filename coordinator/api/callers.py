@@ -75,7 +75,7 @@ class Authenticator:
         return caller
 
     async def identify_job(self, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
-        """Authenticate a CI job, which has no key. An add-on verifies the token from its CI provider."""
+        """Authenticate a CI job, which has no key. A service verifies the token from its CI provider."""
         admit, head = self._find_admission(), self._writer.head
         if admit is None or head is None:
             raise QuorumsealError("job.closed")

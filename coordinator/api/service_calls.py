@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Types for the RPCs that agents and CI jobs send to an add-on's service in the coordinator.
+"""Types for the RPCs that agents and CI jobs send to a service in the coordinator.
 
-The core passes an add-on's messages on without interpreting them. Both sides must treat them as untrusted.
+The API passes a service's messages on without interpreting them. Both sides must treat them as untrusted.
 """
 
 from collections.abc import Awaitable, Callable
@@ -13,8 +13,8 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.replay.log_state import LogState
 
 
-class AddOnCall(Frozen):
-    """An RPC from an agent to an add-on's service.
+class ServiceCall(Frozen):
+    """An RPC from an agent to a service.
 
     Only ``key`` is authenticated. ``caller`` can be the name of a new signer or an auditor, which no policy
     associates with that key, so do not base authorization on the name.
@@ -23,11 +23,11 @@ class AddOnCall(Frozen):
     caller: str
     key: PublicKey
     message: bytes
-    """The add-on's own payload, which is at most 1 MiB."""
+    """The service's own payload, which is at most 1 MiB."""
 
 
-CallHandler: TypeAlias = Callable[[AddOnCall], "bytes | Future[bytes]"]
-"""A function that answers an add-on's RPCs. Its running time is charged to the caller, and it must not block.
+CallHandler: TypeAlias = Callable[[ServiceCall], "bytes | Future[bytes]"]
+"""A function that answers a service's RPCs. Its running time is charged to the caller, and it must not block.
 
 To answer later, the function returns a future, which is canceled when the caller stops waiting. The function
 may raise a ``QuorumsealError`` whose code starts with ``add_on.``.

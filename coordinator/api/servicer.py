@@ -22,7 +22,7 @@ from google.protobuf.message import Message
 
 from coordinator.api.callers import ConcurrencySlot
 from coordinator.api.log_paging import LogPager
-from coordinator.api.service_calls import AddOnCall, CallHandler
+from coordinator.api.service_calls import CallHandler, ServiceCall
 from coordinator.artifacts.service import ArtifactService
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.membership import Membership, run_maintenance, take_enrollment
@@ -269,7 +269,7 @@ class CoordinatorServicer:
             status_file=found.status,
             published_locations=found.places,
             sidecar_files=dict(found.beside),
-            pending_add_ons={delivery.add_on: delivery.trouble for delivery in found.undelivered},
+            pending_sidecars={delivery.service: delivery.trouble for delivery in found.undelivered},
         )
 
     async def _read_log(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:
@@ -349,7 +349,7 @@ class CoordinatorServicer:
         handler = self._find_handler(request.add_on)
         if handler is None:
             raise QuorumsealError("add_on.unknown")
-        call = AddOnCall(caller=slot.caller.name, key=slot.caller.key, message=request.message)
+        call = ServiceCall(caller=slot.caller.name, key=slot.caller.key, message=request.message)
         answer = await slot.in_thread(partial(handler, call))
         if isinstance(answer, bytes):
             return wire.CallAddOnResponse(message=answer)

@@ -130,7 +130,7 @@ def run(options: Options) -> int:
                 voucher = invitations.pop(release_pipeline.JOB_MACHINE).key
                 release_pipeline.enroll_job_machine(transaction, settings, voucher)
         with directory.settings_file.open("a") as file:
-            file.writelines(_addon_settings(options))
+            file.writelines(_service_settings(options))
     jobs = (policy.jobs or ()) if options.job else ()
     workflows = {job.workflow: release_pipeline.write_workflow(job, settings) for job in jobs}
     if options.json:
@@ -144,7 +144,7 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _addon_settings(options: Options) -> Iterator[str]:
+def _service_settings(options: Options) -> Iterator[str]:
     """Yield the tables of ``coordinator.toml`` that enable CI jobs and the dashboard."""
     if options.job:
         yield f'\n[ci]\njob_key = "{JOB_KEY}"\n'

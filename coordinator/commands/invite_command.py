@@ -6,6 +6,7 @@ from argparse import ArgumentParser
 from contextlib import closing
 from typing import Final
 
+from coordinator.commands import phone_invitation
 from coordinator.commands.invitations import INVITATION_LIMITS, draw_invitations, invite_all
 from coordinator.membership.operator_changes import withdraw
 from coordinator.server.bootstrap import store_first_policy_draft
@@ -19,7 +20,6 @@ from coordinator.server.settings import (
     read_settings,
 )
 from coordinator.storage.storage import Storage
-from quorumseal.addon_api.hooks import PASSKEY_INVITER
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
@@ -86,11 +86,10 @@ def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, 
     if check_database(settings, storage) is None:
         reason = f"{settings.organisation} has not been created yet, and initial signers cannot use a phone"
         raise UserFacingError("usage.arguments", reason, "Use --phone after the initial setup is complete.")
-    inviter = PASSKEY_INVITER.load()
-    page = inviter.read_page(settings.directory.settings_file)
+    page = phone_invitation.read_page(settings.directory.settings_file)
     with storage.writing() as transaction:
         invitations = invite_all(transaction, settings, [name], page=page)
-    inviter.show_invitation(invitations[name], page, as_json=as_json)
+    phone_invitation.show_invitation(invitations[name], page, as_json=as_json)
 
 
 def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: bool) -> UserFacingError:

@@ -24,15 +24,15 @@ from coordinator.dashboard.handlers import TOO_LARGE, PageHandlers
 from coordinator.dashboard.queries import NOT_FOUND, LogSnapshot
 from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import QuorumsealError
 from quorumseal.pages.rendering import STATIC, PageLayout, render
 
 
-def make_app(host: SubscriberHost, settings: DashboardSettings) -> ASGIApp:
+def make_app(context: ServiceContext, settings: DashboardSettings) -> ASGIApp:
     """Return the application. The API has its own thread pool, so page views cannot delay a decision."""
     page_pool, phone_pool = RenderPool(), RenderPool()
-    routes = [*page_routes(host, settings, page_pool), *phone_routes.routes(host, settings, phone_pool)]
+    routes = [*page_routes(context, settings, page_pool), *phone_routes.routes(context, settings, phone_pool)]
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:
@@ -42,7 +42,7 @@ def make_app(host: SubscriberHost, settings: DashboardSettings) -> ASGIApp:
 
     writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
     app = Starlette(
-        routes=routes, lifespan=lifespan, exception_handlers={404: lambda *_: error_page(host, NOT_FOUND)}
+        routes=routes, lifespan=lifespan, exception_handlers={404: lambda *_: error_page(context, NOT_FOUND)}
     )
     app.router.redirect_slashes = False  # Behind a TLS proxy, this would redirect from HTTPS to HTTP.
     return SecurityMiddleware(app, settings.hosts, writable)
@@ -72,13 +72,15 @@ _INTERNAL_ERROR_PAGE: Final = (
 )
 
 
-def page_routes(host: SubscriberHost, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
+def page_routes(context: ServiceContext, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
     """Return the routes for the dashboard's pages and static files."""
 
     def make(handler: Callable[[PageHandlers], Response], params: dict[str, str]) -> Response:
-        with host.log() as (state, history):
+        with context.log() as (state, history):
             return handler(
-                PageHandlers(host, settings, LogSnapshot(host, state, history, at=host.now()), params)
+                PageHandlers(
+                    context, settings, LogSnapshot(context, state, history, at=context.now()), params
+                )
             )
 
     async def show(handler: Callable[[PageHandlers], Response], request: Request) -> Response:
@@ -88,7 +90,7 @@ def page_routes(host: SubscriberHost, settings: DashboardSettings, threads: Rend
             code = error.code if isinstance(error, QuorumsealError) else ""
             if code not in _ERROR_PAGES:
                 logging.getLogger("dashboard").exception("Failed to render a dashboard page")
-            return error_page(host, code)
+            return error_page(context, code)
 
     files = (
         Route(f"/static/{name}", partial(_send, (STATIC / name).read_bytes(), kind))
@@ -98,10 +100,10 @@ def page_routes(host: SubscriberHost, settings: DashboardSettings, threads: Rend
     return [Route("/", _redirect_to_releases), *files, *pages]
 
 
-def error_page(host: SubscriberHost, code: str) -> Response:
+def error_page(context: ServiceContext, code: str) -> Response:
     """Return the error page for a code. An error's own message is never shown, as it could leak paths."""
     status, title, advice = _ERROR_PAGES.get(code, _INTERNAL_ERROR_PAGE)
-    frame = PageLayout(organisation="Quorumseal", is_demo=False, at=host.now(), size=0, shows_quotes=False)
+    frame = PageLayout(organisation="Quorumseal", is_demo=False, at=context.now(), size=0, shows_quotes=False)
     return HTMLResponse(render("error", frame, title=title, advice=advice), status)
 
 
@@ -166,7 +168,7 @@ class SecurityMiddleware:
             await send(message)
 
         response: ASGIApp = self._app
-        if _host(Headers(scope=scope).get("host", "")) not in self._hosts:
+        if _context(Headers(scope=scope).get("host", "")) not in self._hosts:
             advice = "Unknown host name. Ask the operator for the dashboard's URL.\n"
             response = PlainTextResponse(advice, 421)
         elif ".." in scope["path"].split("/"):  # A proxy may have authorized only the normalized path.
@@ -179,7 +181,7 @@ class SecurityMiddleware:
         await response(scope, receive, send_with_headers)
 
 
-def _host(header: str) -> str:
+def _context(header: str) -> str:
     """Return the name in a Host header, without its port."""
     name, colon, port = header.rpartition(":")
     return (name if colon and port.isdecimal() else header).strip("[]").lower()

@@ -10,7 +10,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 
 from coordinator.dashboard.queries import MAX_RELEASES, NOT_FOUND, LogSnapshot, Month
 from coordinator.dashboard.settings import DashboardSettings
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
@@ -43,12 +43,12 @@ class PageHandlers:
 
     def __init__(
         self,
-        host: SubscriberHost,
+        context: ServiceContext,
         settings: DashboardSettings,
         snapshot: LogSnapshot,
         params: Mapping[str, str],
     ) -> None:
-        self._host, self._settings, self._snapshot, self._params = host, settings, snapshot, params
+        self._context, self._settings, self._snapshot, self._params = context, settings, snapshot, params
 
     def size(self) -> Response:
         """Return the number of entries in the log, which open pages poll to detect changes."""
@@ -98,7 +98,7 @@ class PageHandlers:
         """Return a release's published bundle as a download."""
         record = self._record()
         require(bool(record.witnesses), NOT_FOUND)
-        published = self._host.published(record.main_request)
+        published = self._context.published(record.main_request)
         return _download(published.bundle_name, published.bundle)
 
     def people(self) -> Response:

@@ -13,7 +13,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from http import HTTPStatus
-from typing import Annotated, Final, TypeAlias, TypeVar, cast
+from typing import Annotated, Final, TypeAlias, TypeVar
 
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
@@ -23,8 +23,7 @@ from starlette.routing import Route
 
 from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings
-from coordinator.services.log_subscribers import SubscriberHost
-from coordinator.services.passkey_host import PasskeyHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import link_token
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
@@ -82,7 +81,7 @@ class LinkToken(JsonObject):
     token: str
 
 
-def read_request(host: PasskeyHost, page: str, request: str, name: str, body: bytes) -> Answer:
+def read_request(context: ServiceContext, page: str, request: str, name: str, body: bytes) -> Answer:
     """Return a request's signed documents and its status. The approval page can verify only the documents.
 
     Links remain in mailboxes, so after a request ends, its link reveals only the reasons for rejections.
@@ -90,26 +89,28 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str, body: by
     block alone would not do that, because it ends when the key is revoked.
 
     Args:
-        host: The coordinator.
+        context: The coordinator.
         page: The origin of the approval page.
         request: The digest of the request.
         name: The approver, who must have an unblocked passkey for that origin.
         body: The token from the approver's link, as a ``LinkToken``.
     """
     token = _read_json(body, LinkToken).token
-    require(hmac.compare_digest(token.encode(), link_token(host, request, name).encode()), NOT_ASKED)
-    with host.log() as (state, history):
+    require(hmac.compare_digest(token.encode(), link_token(context, request, name).encode()), NOT_ASKED)
+    with context.log() as (state, history):
         ceremony = _find_ceremony(request, state, history)
         signers = ceremony.ceremony.policy.signers
         held = (key for signer in signers if signer.name == name for key in signer.keys)
         keys = (key for key in held if key in state.policy.keys)
         require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
         ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
-        records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())
+        records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=context.now())
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony.request.policy).signed
-        status = "open" if record.is_open else _final_status_of(ceremony, host, state, history)
-    attachments = host.attachments(digests_to_read([ceremony]) if record.is_open else _objections(ceremony))
+        status = "open" if record.is_open else _final_status_of(ceremony, context, state, history)
+    attachments = context.attachments(
+        digests_to_read([ceremony]) if record.is_open else _objections(ceremony)
+    )
     decisions = (
         read_body(logged.entry, Envelope).to_json()
         for logged, decision in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False)
@@ -152,7 +153,7 @@ def _is_twin(other: CeremonyState, ceremony: CeremonyState, name: str) -> bool:
     )
 
 
-def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
+def take_decision(context: ServiceContext, page: str, body: bytes) -> Answer:
     """Submit an approval or rejection that a passkey of the active policy has signed.
 
     Anyone can call this endpoint, so the signature is verified before the payload is parsed. A decision that
@@ -161,34 +162,34 @@ def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
     """
     sent = _read_json(body, SignedSubmission)
     envelope = sent.envelope
-    with host.log() as (state, history):
+    with context.log() as (state, history):
         signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
         require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NOT_ASKED)
         ceremony = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
     if not ceremony.has_decision(digest_of(envelope.payload)):
         require(ceremony.ending is None, "ceremony.ended", release=ceremony.release)
-        host.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
+        context.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
     return {}
 
 
-def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
+def check_invitation(context: ServiceContext, key_id: str) -> Answer:
     """Raise an error if an invitation is no longer valid, so that the page creates no useless passkey."""
-    host.check_invitation(key_id)
+    context.check_invitation(key_id)
     return {}
 
 
-def take_enrollment(host: PasskeyHost, body: bytes) -> Answer:
+def take_enrollment(context: ServiceContext, body: bytes) -> Answer:
     """Submit the enrollment of a new passkey, which must also be signed with the key of an invitation."""
     require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
     envelope = _read_json(body, SignedSubmission).envelope
     enrollment = open_enrollment(envelope)
     require(enrollment.agent_key is None, "enrollment.keys")
     try:
-        host.check_invitation(enrollment.voucher.id)  # Uninvited callers must not reach the log writer.
+        context.check_invitation(enrollment.voucher.id)  # Uninvited callers must not reach the log writer.
     except QuorumsealError as error:
         if error.code != "invitation.used":  # The same passkey may be retrying after a lost response.
             raise
-    host.enroll(envelope)
+    context.enroll(envelope)
     return {}
 
 
@@ -212,12 +213,16 @@ def _is_passkey_for(page: str, key: Key, state: LogState) -> bool:
     return key.is_passkey and key.application == page and key.id not in state.blocked
 
 
-def _final_status_of(ceremony: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
+def _final_status_of(
+    ceremony: CeremonyState, context: ServiceContext, state: LogState, history: LogHistory
+) -> str:
     if not ceremony.is_committed:
         return "ended"
     if not ceremony.request.action.releases:
         return "stopping"
-    return _STATUS_BY_VALIDITY.get(validity_of(ceremony, state, history, at=host.now()).condition, "stopped")
+    return _STATUS_BY_VALIDITY.get(
+        validity_of(ceremony, state, history, at=context.now()).condition, "stopped"
+    )
 
 
 MAX_BODY_BYTES: Final = 1 << 20
@@ -228,18 +233,17 @@ _TRANSIENT_CODE_PREFIXES: Final = (BUSY, "coordinator.", "storage.", "limit.")
 _Handler: TypeAlias = Callable[[Mapping[str, str], bytes], Answer]
 
 
-def routes(subscriber_host: SubscriberHost, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
+def routes(context: ServiceContext, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
     """Return the routes under ``/phone/``, or an empty list if no approval page is configured."""
     if not (page := settings.approval_page):
         return []
-    host = cast("PasskeyHost", subscriber_host)  # The coordinator's host object implements both protocols.
     endpoints: dict[tuple[str, str], _Handler] = {
         ("POST", "requests/{digest}/{name}"): lambda path, body: read_request(
-            host, page, f"sha256:{path['digest']}", path["name"], body
+            context, page, f"sha256:{path['digest']}", path["name"], body
         ),
-        ("POST", "decisions"): lambda _, body: take_decision(host, page, body),
-        ("GET", "invitations/{key}"): lambda path, _: check_invitation(host, f"sha256:{path['key']}"),
-        ("POST", "enrollments"): lambda _, body: take_enrollment(host, body),
+        ("POST", "decisions"): lambda _, body: take_decision(context, page, body),
+        ("GET", "invitations/{key}"): lambda path, _: check_invitation(context, f"sha256:{path['key']}"),
+        ("POST", "enrollments"): lambda _, body: take_enrollment(context, body),
     }
     cors = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
     route = partial(Route, middleware=[cors])

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import islice
 from typing import Final, TypeAlias
 
-from quorumseal.addon_api.host_interfaces import AddOnHost
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import require
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import read_payload
@@ -68,14 +68,16 @@ class Month(Frozen):
 class LogSnapshot:
     """Queries on a consistent snapshot of the log."""
 
-    def __init__(self, host: AddOnHost, state: LogState, history: LogHistory, *, at: datetime) -> None:
-        self._host, self.state, self.history, self.at = host, state, history, at
+    def __init__(
+        self, context: ServiceContext, state: LogState, history: LogHistory, *, at: datetime
+    ) -> None:
+        self._context, self.state, self.history, self.at = context, state, history, at
 
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""
         for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
             if ceremonies := ceremonies_of(self.history, product, version):
-                attachments = self._host.attachments(digests_to_read(ceremonies))
+                attachments = self._context.attachments(digests_to_read(ceremonies))
                 yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
 
     def waiting(self) -> Iterator[ReleaseRecord]:

@@ -9,17 +9,17 @@ import threading
 from contextlib import closing
 
 from coordinator.dashboard.settings import read_dashboard_settings
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 
 
-def serve(host: SubscriberHost, stop: threading.Event) -> None:
+def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Serve the dashboard until ``stop`` is set. Return immediately if there is no ``[dashboard]`` table."""
-    if (settings := read_dashboard_settings(host.settings_file)) is None:
+    if (settings := read_dashboard_settings(context.settings_file)) is None:
         return
     from coordinator.dashboard.app import make_app
     from coordinator.dashboard.server import DashboardServer
 
-    with closing(DashboardServer(settings.listen, make_app(host, settings))) as server:
+    with closing(DashboardServer(settings.listen, make_app(context, settings))) as server:
         server.start()
         logging.getLogger("dashboard").info("The dashboard is available at %s", settings.url or server.url)
         stop.wait()

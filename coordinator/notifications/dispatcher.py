@@ -24,9 +24,8 @@ from coordinator.publishing.release_scans import (
     read_page,
     scans_since,
 )
-from coordinator.services.log_subscribers import WAIT_SECONDS, SubscriberHost
+from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from coordinator.services.passkey_links import passkey_link
-from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.channels.notification import (
     DeliveryError,
     Message,
@@ -34,7 +33,7 @@ from quorumseal.channels.notification import (
     members,
     without_agent,
 )
-from quorumseal.channels.settings import ADD_ON, NotificationSettings
+from quorumseal.channels.settings import SERVICE, NotificationSettings
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Document, read_file, write_file
@@ -48,6 +47,7 @@ from quorumseal.replay.log_state import LogState, get_ceremony_state
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import is_demo
+from quorumseal.system.services import reporting
 from quorumseal.terminal.formatting import names_text
 
 MAX_NOTIFICATION_AGE: Final = timedelta(days=7)
@@ -80,8 +80,8 @@ class ChannelCursor(Document):
 class ChannelDispatcher:
     """Sends notifications through one channel. Each dispatcher has a thread, so outages are isolated."""
 
-    def __init__(self, host: SubscriberHost, settings: NotificationSettings, name: str) -> None:
-        self._host, self._settings, self._name = host, settings, name
+    def __init__(self, context: ServiceContext, settings: NotificationSettings, name: str) -> None:
+        self._context, self._settings, self._name = context, settings, name
         self._channel = settings.channels[name]
         self._next_check: dict[str, datetime] = {}
         self._retry_delays: dict[str, timedelta] = {}
@@ -90,7 +90,7 @@ class ChannelDispatcher:
         """Send notifications until ``stop`` is set. Errors are reported to the host, and then retried."""
         is_behind = False
         while not stop.is_set():
-            with reporting(self._host, ADD_ON, self._name):
+            with reporting(self._context, SERVICE, self._name):
                 is_behind = self.work(wait_seconds=0 if is_behind else WAIT_SECONDS)
                 continue
             stop.wait(WAIT_SECONDS)
@@ -99,10 +99,10 @@ class ChannelDispatcher:
         """Read new log entries and send the notifications that are due. Return whether any work remains."""
         stored_value = self._load("route")
         cursor = None if stored_value is None else read_file(stored_value, ChannelCursor)
-        entries = self._host.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
-        if entries or (cursor and cursor.scans and self._host.is_serving):
+        entries = self._context.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
+        if entries or (cursor and cursor.scans and self._context.is_serving):
             cursor = self._create_cursor() if cursor is None else self._advance_cursor(cursor, entries)
-        if cursor is None or not self._host.is_serving:
+        if cursor is None or not self._context.is_serving:
             return False
         # Each pass has a time limit, so that a backlog cannot delay a new urgent notification. Topics that
         # failed earlier go last, so that they cannot starve the other topics.
@@ -117,11 +117,11 @@ class ChannelDispatcher:
         return bool(due)
 
     def _create_cursor(self) -> ChannelCursor:
-        with self._host.log() as (state, history):
+        with self._context.log() as (state, history):
             committed = find_ceremonies(history, index_keys.COMMITS, newest=_INITIAL_COMMITS)
             ceremonies = (*state.open_ceremonies.values(), *committed)
         cursor = ChannelCursor(
-            since=truncate_to_milliseconds(self._host.now()), position=state.size, watched=()
+            since=truncate_to_milliseconds(self._context.now()), position=state.size, watched=()
         )
         cursor = self._watching(cursor, ceremonies)
         self._save("route", write_file(cursor))
@@ -133,7 +133,7 @@ class ChannelDispatcher:
             len(cursor.watched) >= MAX_BACKLOG_ITEMS
             or sum(map(self._is_due, cursor.watched)) >= MAX_PAGE_RELEASES
         )
-        with self._host.log() as (state, history):
+        with self._context.log() as (state, history):
             logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
             ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
             new = [*scans_since(cursor.position, state, history)] if entries else []
@@ -158,11 +158,11 @@ class ChannelDispatcher:
         return replace(cursor, watched=tuple(watched))
 
     def _is_due(self, topic: str) -> bool:
-        return topic not in self._next_check or self._next_check[topic] <= self._host.now()
+        return topic not in self._next_check or self._next_check[topic] <= self._context.now()
 
     def _process(self, topic: str, since: datetime) -> bool:
         """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
-        with reporting(self._host, ADD_ON, f"{topic} by {self._name}"):
+        with reporting(self._context, SERVICE, f"{topic} by {self._name}"):
             is_policy = topic == _POLICY
             again = (
                 self._notify_about_policy(since) if is_policy else self._notify_about_release(topic, since)
@@ -174,17 +174,17 @@ class ChannelDispatcher:
                 self._next_check[topic] = again
             return again is None
         delay = min(2 * self._retry_delays.get(topic, timedelta(seconds=1)), MAX_RETRY_DELAY)
-        self._retry_delays[topic], self._next_check[topic] = delay, self._host.now() + delay
+        self._retry_delays[topic], self._next_check[topic] = delay, self._context.now() + delay
         return False
 
     def _notify_about_policy(self, since: datetime) -> datetime:
-        now, proposals = self._host.now(), self._host.proposals()
-        with self._host.log() as (state, history):
+        now, proposals = self._context.now(), self._context.proposals()
+        with self._context.log() as (state, history):
             notifications = list(draw_policy_events(state, history, proposals, at=now))
         for previous in state.policy.history[-1:]:
             notifications += draw_stale_proposals(state, self._load_signers(previous), at=now)
         self._save_signers(state, proposals)
-        with reporting(self._host, ADD_ON, "members"):
+        with reporting(self._context, SERVICE, "members"):
             self._check_members_reachable(state)
         self._send(None, notifications, state, since, now)
         return now + RECHECK_INTERVAL
@@ -215,17 +215,17 @@ class ChannelDispatcher:
 
     def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
         """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
-        now, (product, _, version) = self._host.now(), release.partition("@")
-        with self._host.log() as (state, history):
+        now, (product, _, version) = self._context.now(), release.partition("@")
+        with self._context.log() as (state, history):
             ceremonies = ceremonies_of(history, product, version)
             record = make_record(
-                ceremonies, state, history, self._host.attachments(digests_to_read(ceremonies)), at=now
+                ceremonies, state, history, self._context.attachments(digests_to_read(ceremonies)), at=now
             )
             events = ReleaseEvents(record, ceremonies, state, history)
             notifications = list(events.draw())
         # Approvers are invited once they can download the files. Urgent requests never wait.
         regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)
-        uploading = {ceremony.request.digest for ceremony in regular if self._host.is_uploading(ceremony)}
+        uploading = {ceremony.request.digest for ceremony in regular if self._context.is_uploading(ceremony)}
         for index, notification in enumerate(notifications):
             if notification.kind == "decide" and notification.about in uploading:
                 notifications[index] = replace(notification, at=now + _UPLOAD_POLL_INTERVAL)
@@ -252,11 +252,11 @@ class ChannelDispatcher:
         fresh = (notification for notification in notifications if oldest <= notification.at <= now)
         failure = None
         for message in (message for due in fresh for message in self._address(due, release, state, sent)):
-            if not self._host.is_serving:
+            if not self._context.is_serving:
                 raise DeliveryError("this coordinator is now a standby")
             try:
                 self._check_published(message.notification)
-                self._channel.deliver(message, at=self._host.now())
+                self._channel.deliver(message, at=self._context.now())
             except DeliveryError as error:
                 if error.is_down:
                     raise
@@ -269,7 +269,7 @@ class ChannelDispatcher:
 
     def _check_published(self, notification: Notification) -> None:
         """Delay an "approved" notification until the bundle is actually in all its locations (D2)."""
-        if notification.kind == APPROVED and not self._host.has_published(notification.about):
+        if notification.kind == APPROVED and not self._context.has_published(notification.about):
             raise DeliveryError("the notification is delayed until the bundle is in all its locations")
 
     def _address(
@@ -283,7 +283,7 @@ class ChannelDispatcher:
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, name)[1] for name in names)
             page = notification.phone_pages.get(names[0]) if self._channel.is_personal else None
-            to_decide = page and passkey_link(self._host, page, notification.about, names[0])
+            to_decide = page and passkey_link(self._context, page, notification.about, names[0])
             yield Message(
                 id=sha256(organisation.encode() + marks).hexdigest(),
                 organisation=organisation,
@@ -296,10 +296,10 @@ class ChannelDispatcher:
             )
 
     def _load(self, name: str) -> bytes | None:
-        return self._host.get_value(ADD_ON, f"{self._name} {name}")
+        return self._context.get_value(SERVICE, f"{self._name} {name}")
 
     def _save(self, name: str, data: bytes) -> None:
-        self._host.put_value(ADD_ON, f"{self._name} {name}", data)
+        self._context.put_value(SERVICE, f"{self._name} {name}", data)
 
 
 def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:

@@ -3,20 +3,20 @@
 
 import threading
 
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from quorumseal.system.settings import reading_settings
 
 
-def serve(host: SubscriberHost, stop: threading.Event) -> None:
+def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Run a dispatcher thread for each configured channel until ``stop`` is set."""
-    with reading_settings(host.settings_file, "notifications") as fields:
+    with reading_settings(context.settings_file, "notifications") as fields:
         if not fields.names():
             return
         from coordinator.notifications.dispatcher import ChannelDispatcher
         from quorumseal.channels.settings import read_settings
 
-        settings = read_settings(fields, host.settings_file.parent)
-    dispatchers = {name: ChannelDispatcher(host, settings, name) for name in settings.channels}
+        settings = read_settings(fields, context.settings_file.parent)
+    dispatchers = {name: ChannelDispatcher(context, settings, name) for name in settings.channels}
     threads = [
         threading.Thread(target=dispatcher.follow, args=(stop,), name=name, daemon=True)
         for name, dispatcher in dispatchers.items()

@@ -19,7 +19,7 @@ from coordinator.log.head import LogHead
 from coordinator.process.threads import Worker
 from coordinator.publishing.documents import STATUS_NAME, StatusSigner, write_bundle
 from coordinator.publishing.publish_bucket import PublishBucket
-from coordinator.publishing.service_store import AddOnStore, read_add_on_files
+from coordinator.publishing.service_store import ServiceStore, read_sidecar_files
 from coordinator.storage.bucket import UNREACHABLE, BucketSettings
 from coordinator.storage.transaction import LabelCache, Transaction
 from coordinator.writer.writer import Writer
@@ -36,7 +36,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 _NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 _READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
-MAX_REPORTED_ADD_ON_ERRORS: Final = 8
+MAX_REPORTED_SERVICE_ERRORS: Final = 8
 _BOOKMARK_NAME: Final = ".quorumseal-delivered"
 _ENTRIES_PER_READ: Final = 500
 _IDLE_SECONDS: Final = 10.0
@@ -81,7 +81,7 @@ class PublishDirectory(Frozen, kw_only=False):
             _write(directory, name, data)
 
     def replace_sidecars(self, release: str, files: Mapping[str, bytes]) -> None:
-        """Make these the only add-on files next to a release's bundle."""
+        """Make these the only sidecar files next to a release's bundle."""
         write_sidecars(str(self.path), release, files.items())
 
     @contextmanager
@@ -137,7 +137,7 @@ class BundleWriter:
         self, writer: Writer, directories: Sequence[Path], bucket: BucketSettings | None = None
     ) -> None:
         self._writer = writer
-        self._statuses, self.addon_store = StatusSigner(writer), AddOnStore(writer)
+        self._statuses, self.service_store = StatusSigner(writer), ServiceStore(writer)
         self._deliveries = [
             DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
         ]
@@ -154,21 +154,21 @@ class BundleWriter:
             delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
 
     def obstacles(self) -> list[UserFacingError]:
-        """Return the current errors of the publish directories and of add-ons."""
-        of_add_ons = list(self.addon_store.errors.values())[:MAX_REPORTED_ADD_ON_ERRORS]
-        return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_add_ons]
+        """Return the current errors of the publish directories and of services."""
+        of_services = list(self.service_store.errors.values())[:MAX_REPORTED_SERVICE_ERRORS]
+        return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_services]
 
-    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        """Store an add-on's files for a release, and write them next to its bundle in every directory.
+    def put_beside(self, service: str, release: str, files: Mapping[str, bytes]) -> None:
+        """Store a service's files for a release, and write them next to its bundle in every directory.
 
-        This runs in the add-on's thread, which reports and retries a failure. The bucket comes last, and is
+        This runs in the service's thread, which reports and retries a failure. The bucket comes last, and is
         not contacted while it is unreachable, so that it cannot delay withdrawals from the directories.
         """
-        self.addon_store.put_files(add_on, release, files)
+        self.service_store.put_files(service, release, files)
         for delivery in self._deliveries:
             if (obstacle := delivery.obstacle) and UNREACHABLE in obstacle.reason:
                 raise UserFacingError(obstacle.code, obstacle.reason, obstacle.next_step)
-            delivery.sync_add_on_files(release)
+            delivery.sync_sidecar_files(release)
 
     def has_published(self, request: str) -> bool:
         """Return whether the bundle for this request digest is in every publish directory."""
@@ -195,8 +195,8 @@ class BundleWriter:
                 )
             if is_valid:
                 # Check deliveries first, so that the files of every completed delivery are included.
-                undelivered = self.addon_store.find_undelivered(ceremony)
-                beside = self.addon_store.find_files(ceremony)
+                undelivered = self.service_store.find_undelivered(ceremony)
+                beside = self.service_store.find_files(ceremony)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
         places = (sync.find_place(head, name, bundle, until=end) for sync in self._deliveries)
         return PublishedRelease(
@@ -224,7 +224,7 @@ class DirectorySync:
         self.obstacle: UserFacingError | None = None
         self._state: LogState | None = None
         self._reached = 0
-        self._moved, self._add_on_files_lock = threading.Condition(), threading.Lock()
+        self._moved, self._sidecar_lock = threading.Condition(), threading.Lock()
 
     def wake(self, head: LogHead) -> None:
         """Wake the worker only if the published files change, since a needless pass delays the next one."""
@@ -250,11 +250,11 @@ class DirectorySync:
                 return f"{self._directory.path}/{name or STATUS_NAME}"
         return None
 
-    def sync_add_on_files(self, release: str) -> None:
-        """Update a release's add-on files in the directory to match the database."""
-        with self._add_on_files_lock:
+    def sync_sidecar_files(self, release: str) -> None:
+        """Update a release's sidecar files in the directory to match the database."""
+        with self._sidecar_lock:
             with self._writer.storage.reading() as transaction:
-                files = read_add_on_files(transaction, release)
+                files = read_sidecar_files(transaction, release)
             self._directory.replace_sidecars(release, files)
 
     def _work(self) -> float:
@@ -295,7 +295,7 @@ class DirectorySync:
             for ceremony, (name, bundle) in zip(ceremonies, bundles, strict=True):
                 _, status = self._publish_status(status)  # A revocation must not wait for a long backlog.
                 self._directory.add(name, bundle)
-                self.sync_add_on_files(ceremony.release)
+                self.sync_sidecar_files(ceremony.release)
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end

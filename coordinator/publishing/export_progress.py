@@ -9,7 +9,7 @@ from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
 
 CURSOR_KEY: Final = "agenda"
-"""The database key under which an add-on's ``DeliveryCursor`` is stored."""
+"""The database key under which a service's ``DeliveryCursor`` is stored."""
 
 
 class DeliveryCursor(Document):
@@ -34,18 +34,18 @@ class DeliveryRecord(Document):
 
 
 def find_delivered(
-    get_value: Callable[[str, str], bytes | None], add_on: str, release: str
+    get_value: Callable[[str, str], bytes | None], service: str, release: str
 ) -> DeliveryRecord | None:
-    """Return an add-on's record for a release, or None if the add-on has published nothing for it."""
-    stored = get_value(add_on, f"release {release}")
+    """Return a service's record for a release, or None if the service has published nothing for it."""
+    stored = get_value(service, f"release {release}")
     return None if stored is None else read_file(stored, DeliveryRecord)
 
 
 def store_delivered(
     put_value: Callable[[str, str, bytes | None], None],
-    add_on: str,
+    service: str,
     release: str,
     delivered: DeliveryRecord | None,
 ) -> None:
-    """Store an add-on's record for a release, or delete the record if ``delivered`` is None."""
-    put_value(add_on, f"release {release}", None if delivered is None else write_file(delivered))
+    """Store a service's record for a release, or delete the record if ``delivered`` is None."""
+    put_value(service, f"release {release}", None if delivered is None else write_file(delivered))

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from hashlib import sha256
 
 from coordinator.storage.bucket import Bucket, BucketSettings
-from quorumseal.addon_registry import SIDECAR_DIRECTORIES
+from quorumseal.artifacts.sidecars import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.strict_json.values import check_artifact_name

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Final
 
 from coordinator.release_key.key_manager import ThresholdKeyManager
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.kernel.signers import Key
@@ -42,10 +42,10 @@ After this period, the release is only logged and skipped, because a new key enc
 """
 
 
-def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
+def deliver(context: ServiceContext, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
     """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
-    make = partial(make_files, host, key_manager=key_manager)
-    ReleaseExporter(host, DIRECTORY, make, edition=edition_of).follow(stop)
+    make = partial(make_files, context, key_manager=key_manager)
+    ReleaseExporter(context, DIRECTORY, make, edition=edition_of).follow(stop)
 
 
 def edition_of(state: LogState, ceremony: CeremonyState) -> str:
@@ -58,13 +58,13 @@ def edition_of(state: LogState, ceremony: CeremonyState) -> str:
 
 
 def make_files(
-    host: SubscriberHost, ceremony: CeremonyState, key_manager: ThresholdKeyManager | None = None
+    context: ServiceContext, ceremony: CeremonyState, key_manager: ThresholdKeyManager | None = None
 ) -> Mapping[str, bytes]:
     """Have a release signed, and return the files to publish, by name.
 
     The result is empty if the product has no release key, or if an old release no longer meets the quorum.
     """
-    with host.log() as (state, _):
+    with context.log() as (state, _):
         organisation = state.root.organisation
         key = find_release_key(state.policy, ceremony.request.product)
     if key is None:
@@ -72,17 +72,17 @@ def make_files(
     try:
         check_may_sign(key, ceremony.ceremony, state.policy)
     except UserFacingError as error:
-        if error.code != OUTDATED or host.now() < ceremony.chain[-1].entry.at + _REPORT_UNSIGNED_FOR:
+        if error.code != OUTDATED or context.now() < ceremony.chain[-1].entry.at + _REPORT_UNSIGNED_FOR:
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
     messages = messages_of(organisation, ceremony.request, ceremony.policy, key)
     holders = require_readable(state.settings).holders
     if key_manager and holders and holders.key == Key.of(key).id:
-        _require_fresh_status(host)
+        _require_fresh_status(context)
         signatures: Mapping[bytes, bytes] = key_manager.sign(state, ceremony.request.digest, messages)
     else:
-        signatures = _sign(host, ceremony, messages)
+        signatures = _sign(context, ceremony, messages)
     try:
         return files_of(organisation, ceremony.request, ceremony.policy, key, signatures)
     except BadSignatureError:
@@ -90,27 +90,27 @@ def make_files(
 
 
 def _sign(
-    host: SubscriberHost, ceremony: CeremonyState, messages: tuple[bytes, ...]
+    context: ServiceContext, ceremony: CeremonyState, messages: tuple[bytes, ...]
 ) -> Mapping[bytes, bytes]:
     """Request signatures from the signing host, and return them by message without verifying them."""
-    command = read_command(host.settings_file, ceremony.request.product)
-    _require_fresh_status(host)
-    published = host.published(ceremony.request.digest)
+    command = read_command(context.settings_file, ceremony.request.product)
+    _require_fresh_status(context)
+    published = context.published(ceremony.request.digest)
     response = request_signatures(command, SignRequest(bundle=published.bundle, status=published.status))
     return dict(zip(messages, response.signatures, strict=False))
 
 
-def _require_fresh_status(host: SubscriberHost) -> None:
+def _require_fresh_status(context: ServiceContext) -> None:
     """Request a new status entry and raise an error, unless a recent status entry has been witnessed.
 
     The signing host rejects a status that is older than ``MAX_STATUS_AGE``. The daily status entry can be too
     old if the host was unreachable for a while, or if a witness cosigned late.
     """
-    with host.log() as (state, history):
+    with context.log() as (state, history):
         found = find_witnessed_status(state, history)
-    since = host.now() - MAX_STATUS_AGE * 0.75
+    since = context.now() - MAX_STATUS_AGE * 0.75
     if found is None or found.entry.policy != state.policy.digest or found.entry.at <= since:
-        host.renew_status(MAX_STATUS_AGE / 2)
+        context.renew_status(MAX_STATUS_AGE / 2)
         reason = "The release key cannot sign until the witnesses have cosigned the current log"
         next_step = "Ask a witness to run:"
         raise UserFacingError("release_key.waiting", reason, next_step, command="quorumseal agent run --once")

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import Final
 
-from coordinator.api.service_calls import AddOnCall
+from coordinator.api.service_calls import ServiceCall
 from coordinator.release_key.long_polling import (
     HolderFailure,
     HolderPollQueue,
@@ -17,8 +17,7 @@ from coordinator.release_key.long_polling import (
     holders_error,
 )
 from coordinator.release_key.orchestration import ThresholdSigner, make_key, reshare_key
-from coordinator.services.log_subscribers import WAIT_SECONDS, SubscriberHost
-from quorumseal.addon_api.host_interfaces import reporting
+from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
@@ -48,6 +47,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import all_policies
 from quorumseal.rpc.protobuf_conversion import read_object
 from quorumseal.statements.notes import Unreadable, require_readable
+from quorumseal.system.services import reporting
 
 MAX_UNUSED_KEYS: Final = 10
 """How many keys that no policy has listed are stored per administrator. The oldest key is deleted first."""
@@ -64,16 +64,16 @@ class ThresholdKeyManager:
     A background thread creates and reshares keys. The thread that publishes signatures calls ``sign``.
     """
 
-    def __init__(self, host: SubscriberHost) -> None:
-        self._host, self._polls = host, HolderPollQueue()
+    def __init__(self, context: ServiceContext) -> None:
+        self._context, self._polls = context, HolderPollQueue()
         self._pending: dict[str, tuple[DkgParams, Future[bytes]]] = {}
         """The pending key generation requests. Each administrator has at most one, so that none starves."""
         self._has_work = threading.Event()
         self._compared: dict[Participant, tuple[object, float]] = {}
         self._failed_holders = set[Participant]()
         self._reshare_at = self._retry_failed_at = 0.0
-        host.answer_calls(HOLDER_POLL_RPC, self._polls.enter)
-        host.answer_calls(KEY_GENERATION_RPC, self._queue_key_request)
+        context.answer_calls(HOLDER_POLL_RPC, self._polls.enter)
+        context.answer_calls(KEY_GENERATION_RPC, self._queue_key_request)
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -83,7 +83,7 @@ class ThresholdKeyManager:
         def keep() -> None:
             while not stop.is_set():
                 self._has_work.clear()
-                with reporting(self._host, HOLDER_POLL_RPC):
+                with reporting(self._context, HOLDER_POLL_RPC):
                     self.work()
                 if not self._pending and not stop.is_set():
                     self._has_work.wait(WAIT_SECONDS)
@@ -102,16 +102,16 @@ class ThresholdKeyManager:
         if self._pending:
             administrator = next(iter(self._pending))
             self._generate_key(administrator, *self._pending.pop(administrator))
-        if not self._polls.list_present() or not self._host.is_serving:
+        if not self._polls.list_present() or not self._context.is_serving:
             return
-        with self._host.log() as (state, _):
+        with self._context.log() as (state, _):
             holders = None if isinstance(state.settings, Unreadable) else state.settings.holders
         if holders is None:
-            self._host.report(HOLDER_POLL_RPC, _RESHARE_REPORT, None)
+            self._context.report(HOLDER_POLL_RPC, _RESHARE_REPORT, None)
             return
         self._sync_records(state.policy, holders.key, holders.names)
         if time.monotonic() >= self._reshare_at and (old := self._find_key(holders.key)):
-            with reporting(self._host, HOLDER_POLL_RPC, _RESHARE_REPORT):
+            with reporting(self._context, HOLDER_POLL_RPC, _RESHARE_REPORT):
                 if not matches_policy(old.plan, state.policy):
                     self._reshare_at = time.monotonic() + RETRY_SECONDS
                     params = _new_params(state, holders.names, holders.needed)
@@ -143,16 +143,16 @@ class ThresholdKeyManager:
         signatures = {message: key.sign(message) for message in messages}
         for holder in (key.honest | (self._failed_holders - {*candidates})) - key.faults.keys():
             self._failed_holders.discard(holder)
-            self._host.report(HOLDER_POLL_RPC, holder.name, None)
+            self._context.report(HOLDER_POLL_RPC, holder.name, None)
         for holder, fault in key.faults.items():
             self._failed_holders.add(holder)
-            with reporting(self._host, HOLDER_POLL_RPC, holder.name):
+            with reporting(self._context, HOLDER_POLL_RPC, holder.name):
                 raise holders_error({holder: fault})
         return signatures
 
-    def _queue_key_request(self, call: AddOnCall) -> "Future[bytes]":
+    def _queue_key_request(self, call: ServiceCall) -> "Future[bytes]":
         request, record = read_object(call.message, KeyGenerationRequest), Future[bytes]()
-        with self._host.log() as (state, _):
+        with self._context.log() as (state, _):
             root = agents_of((signer.name for signer in state.root.signers), state.policy)
         require(any(key.key.id == call.key.id for key in root), "caller.not_allowed")
         self._pending[call.caller] = _new_params(state, request.names, request.needed), record
@@ -171,14 +171,16 @@ class ThresholdKeyManager:
             response.set_exception(error)
 
     def _forget_unused(self, administrator: str, newest: str) -> None:
-        with self._host.log() as (_, history):
+        with self._context.log() as (_, history):
             used = {key.key.id for logged in all_policies(history) for key in logged.policy.release_keys}
-        before = (self._host.get_value(HOLDER_POLL_RPC, f"made for {administrator}") or b"").decode().split()
+        before = (
+            (self._context.get_value(HOLDER_POLL_RPC, f"made for {administrator}") or b"").decode().split()
+        )
         unused = [key_id for key_id in (*before, newest) if key_id not in used]
         for key_id in unused[:-MAX_UNUSED_KEYS]:
-            self._host.put_value(HOLDER_POLL_RPC, key_id, None)
+            self._context.put_value(HOLDER_POLL_RPC, key_id, None)
         value = " ".join(unused[-MAX_UNUSED_KEYS:]).encode()
-        self._host.put_value(HOLDER_POLL_RPC, f"made for {administrator}", value)
+        self._context.put_value(HOLDER_POLL_RPC, f"made for {administrator}", value)
 
     def _sync_records(self, policy: Policy, key: str, names: Collection[str]) -> None:
         """Send the key's record to holders who lack it, and store any newer record that they return.
@@ -204,7 +206,7 @@ class ThresholdKeyManager:
                 self._store(record := response.newer)
 
     def _is_later(self, received: ThresholdKey, current: ThresholdKey | None) -> bool:
-        with self._host.log() as (_, history):
+        with self._context.log() as (_, history):
             policies = [policy.policy for policy in all_policies(history)]
         try:
             check_key_record(received, policies)
@@ -213,11 +215,11 @@ class ThresholdKeyManager:
         return current is None or is_newer(received, current, policies)
 
     def _find_key(self, key: str) -> ThresholdKey | None:
-        stored = self._host.get_value(HOLDER_POLL_RPC, key)
+        stored = self._context.get_value(HOLDER_POLL_RPC, key)
         return None if stored is None else read_threshold_key(stored)
 
     def _store(self, record: ThresholdKey) -> None:
-        self._host.put_value(HOLDER_POLL_RPC, Key.of(record.public_key).id, write_message(record))
+        self._context.put_value(HOLDER_POLL_RPC, Key.of(record.public_key).id, write_message(record))
 
 
 def _new_params(state: LogState, names: Collection[str], needed: int) -> DkgParams:

@@ -12,7 +12,7 @@ from enum import StrEnum
 from threading import Condition
 from typing import Final
 
-from coordinator.api.service_calls import AddOnCall
+from coordinator.api.service_calls import ServiceCall
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.messages.formatting import all_of
@@ -97,7 +97,7 @@ class HolderPollQueue:
         self._waiting: dict[Participant, PendingPoll] = {}
         self._awaiting: dict[Participant, Future[HolderResponse | None]] = {}
 
-    def enter(self, call: AddOnCall) -> "Future[bytes]":
+    def enter(self, call: ServiceCall) -> "Future[bytes]":
         """Handle a poll: record the agent's previous response, and return a future for its next request."""
         holder = Participant(name=call.caller, agent=call.key.raw)
         message = read_object(call.message, HolderPoll)

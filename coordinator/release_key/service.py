@@ -12,31 +12,31 @@ from typing import Final
 from coordinator.publishing.export_progress import CURSOR_KEY
 from coordinator.release_key.key_manager import ThresholdKeyManager
 from coordinator.release_key.policy_updates import PolicySender
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import QuorumsealError
 from quorumseal.release_key import DIRECTORY
 
 _PAUSE_SECONDS: Final = 1.0
 
 
-def serve(host: SubscriberHost, stop: threading.Event) -> None:
+def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Manage threshold keys, send policy updates, and publish signatures until ``stop`` is set."""
-    key_manager, policy_sender = ThresholdKeyManager(host), PolicySender(host)
+    key_manager, policy_sender = ThresholdKeyManager(context), PolicySender(context)
     with key_manager.running():  # This starts first, because a threshold key exists before a policy lists it.
-        while not _has_work(host):
+        while not _has_work(context):
             if stop.wait(_PAUSE_SECONDS):
                 return
         from coordinator.release_key.exporter import deliver
 
         # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
         threading.Thread(target=policy_sender.follow, args=(stop,), name="policy sender", daemon=True).start()
-        deliver(host, stop, key_manager)
+        deliver(context, stop, key_manager)
 
 
-def _has_work(host: SubscriberHost) -> bool:
+def _has_work(context: ServiceContext) -> bool:
     """Return whether the policy has a release key, or a former key's signatures may need to be withdrawn."""
     with suppress(QuorumsealError):  # The organization does not exist yet, or the database is unavailable.
-        with host.log() as (state, _):
+        with context.log() as (state, _):
             has_key = bool(state.policy.release_keys)
-        return has_key or host.get_value(DIRECTORY, CURSOR_KEY) is not None
+        return has_key or context.get_value(DIRECTORY, CURSOR_KEY) is not None
     return False

@@ -33,7 +33,6 @@ from coordinator.server.settings import (
     port_of,
     with_port,
 )
-from quorumseal.addon_api.host_interfaces import ADD_ON_FAILED
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
@@ -42,6 +41,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import host_of
 from quorumseal.statements.size_limits import MAX_STATUS_BYTES
 from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.system.services import SERVICE_FAILED
 
 _ADDRESS_FILE: Final = "health-address"
 _MAX_SECONDS: Final = 5
@@ -74,8 +74,8 @@ class MonitoringServer:
             def do_GET(self) -> None:
                 if self.path in ("/health", "/health?strict"):
                     now = health()
-                    # A failing add-on does not stop releases or revocations, so it must not raise the alarm.
-                    is_unhealthy = any(error.code != ADD_ON_FAILED for error in now.faults)
+                    # A failing service does not stop releases or revocations, so it must not raise the alarm.
+                    is_unhealthy = any(error.code != SERVICE_FAILED for error in now.faults)
                     is_unhealthy |= self.path != "/health" and bool(now.faults or now.warnings)
                     status = HTTPStatus.SERVICE_UNAVAILABLE if is_unhealthy else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))

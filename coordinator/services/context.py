@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The interface through which add-on services access the running coordinator."""
+"""Gives background services access to the running coordinator.
+
+Each service reads the log at its own pace, as in the transactional outbox pattern. The coordinator's log
+writer therefore does no work for services, and a stuck service does not delay the others.
+"""
 
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -29,20 +33,24 @@ from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.attachments import Attachment
 
+MAX_PAUSE_SECONDS: Final = 60.0
+"""The longest delay between two attempts at a task that keeps failing."""
+WAIT_SECONDS: Final = 1.0
+"""How long a service waits for new entries before it checks whether it should stop."""
 _ENTRIES_PER_READ: Final = 100
 
 
-class CoordinatorHost:
-    """Implements the host protocols of ``quorumseal.addon_api``, where the methods are documented.
+class ServiceContext:
+    """The log, the published files, and a key-value store, for use by background services.
 
-    All add-on services share one instance, and each service calls it from its own thread.
+    All services share one instance, and each service calls it from its own thread.
     """
 
     def __init__(self, writer: Writer, bundle_writer: BundleWriter, settings_file: Path) -> None:
-        self.settings_file, self._writer, self._addon_store = settings_file, writer, bundle_writer.addon_store
+        self.settings_file, self._writer, self._store = settings_file, writer, bundle_writer.service_store
         self._grown, self._seen = threading.Condition(), threading.local()
         self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
-        self.get_value, self.put_value = self._addon_store.get_value, self._addon_store.put_value
+        self.get_value, self.put_value = self._store.get_value, self._store.put_value
         self.put_beside = bundle_writer.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
@@ -51,13 +59,19 @@ class CoordinatorHost:
 
     @property
     def is_serving(self) -> bool:
+        """Whether this coordinator is the active one, as opposed to a standby."""
         return self._writer.is_serving
 
     def now(self) -> datetime:
+        """Return the current time according to the clock that timestamps log entries."""
         return self._writer.clock.now()
 
     @contextmanager
     def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, LogHistory]]:
+        """Open the current state and history of the log.
+
+        This method may first wait up to ``wait_seconds`` for an entry that was added since the previous call.
+        """
         seen: int = getattr(self._seen, "size", 0)
         with self._grown:
             self._grown.wait_for(lambda: self._size() > seen, wait_seconds)
@@ -83,12 +97,14 @@ class CoordinatorHost:
             return transaction.attachments(digests)
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        """Submit a signed statement, and return when it is in the log."""
         by_digest = {attachment.digest: attachment for attachment in attachments}
         self._writer.run(
             partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
         ).result()
 
     def check_invitation(self, key_id: str) -> None:
+        """Raise an error unless the invitation with this key ID can still be used to enroll a passkey."""
         with self._writer.storage.reading() as transaction:
             snapshot, head = load_membership(transaction), self._writer.head
         invitation = snapshot.credentials.get(key_id)
@@ -99,9 +115,14 @@ class CoordinatorHost:
         )
 
     def enroll(self, envelope: Envelope) -> None:
+        """Store a signed enrollment, which then waits for the policy administrators to add the passkey."""
         self._writer.run(partial(take_enrollment, envelope, self._writer.storage.organisation)).result()
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
+        """Return a batch of entries from position ``start``, waiting up to ``wait_seconds`` for new ones.
+
+        A standby returns no entries, so that only the active coordinator delivers anything.
+        """
         with self._grown:
             if not self._grown.wait_for(
                 lambda: self._writer.is_serving and self._size() > start, wait_seconds
@@ -113,29 +134,35 @@ class CoordinatorHost:
         return [StoredEntry.of(start + index, entry) for index, entry in enumerate(entries)]
 
     def renew_status(self, max_age: timedelta) -> None:
+        """Append a status entry for witnesses to cosign, unless the latest is newer than ``max_age``."""
         self._writer.run(lambda batch: batch.state_machine.refresh_status(max_age)).result()
 
     def proposals(self) -> Sequence[Proposal]:
+        """Return the policy proposals that are waiting for signatures or waiting to become active."""
         with self._writer.storage.reading() as transaction:
             return [proposal.proposal for proposal in load_membership(transaction).proposals.values()]
 
-    def answer_calls(self, add_on: str, handler: CallHandler) -> None:
-        self.handlers[add_on] = handler
+    def answer_calls(self, service: str, handler: CallHandler) -> None:
+        """Register the handler for the messages that agents send to a service with ``AgentContext.call``."""
+        self.handlers[service] = handler
 
     def admit_jobs(self, admit: JobAdmission) -> None:
+        """Register the function that authenticates callers of the ``RequestReleaseForJob`` RPC."""
         self.job_admission = admit
 
-    def expect(self, add_on: str) -> None:
+    def expect(self, service: str) -> None:
+        """Declare that a service delivers files for releases, so that ``fetch`` can report pending ones."""
         with self._grown:
-            self._addon_store.expected |= {add_on}
+            self._store.expected |= {service}
 
-    def report(self, add_on: str, about: str, trouble: UserFacingError | None) -> bool:
-        before = self._addon_store.errors.get((add_on, about))
-        if trouble is None:
-            self._addon_store.errors.pop((add_on, about), None)
+    def report(self, service: str, about: str, error: UserFacingError | None) -> bool:
+        """Record or clear a service's current error, as ``ErrorReporter`` describes."""
+        before = self._store.errors.get((service, about))
+        if error is None:
+            self._store.errors.pop((service, about), None)
         else:
-            self._addon_store.errors[add_on, about] = trouble
-        return str(before) != str(trouble)
+            self._store.errors[service, about] = error
+        return str(before) != str(error)
 
     def _size(self) -> int:
         head = self._writer.head

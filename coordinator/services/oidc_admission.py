@@ -20,8 +20,7 @@ from typing import Any, Final
 import jwt
 
 from coordinator.api.service_calls import AdmittedJob
-from coordinator.services.log_subscribers import WAIT_SECONDS, SubscriberHost
-from quorumseal.addon_api.host_interfaces import reporting
+from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.interop.job_request_checks import check_job
 from quorumseal.interop.oidc_token import (
@@ -62,6 +61,7 @@ from quorumseal.statements.notes import (
     require_readable,
 )
 from quorumseal.system.request_deadlines import plan_times
+from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
 
 RETRY_SECONDS: Final = 15.0
@@ -73,8 +73,8 @@ _log = logging.getLogger("ci")
 class JobResumer:
     """Follows the log, and repeats interrupted job requests once after each policy change or restart."""
 
-    def __init__(self, host: SubscriberHost, key: PrivateKey) -> None:
-        self._host, self._key = host, key
+    def __init__(self, context: ServiceContext, key: PrivateKey) -> None:
+        self._context, self._key = context, key
         self._position = 0
 
     def follow(self, stop: threading.Event) -> None:
@@ -83,7 +83,7 @@ class JobResumer:
         Failures are reported and retried.
         """
         while not stop.is_set():
-            with reporting(self._host, "ci", "interrupted requests"):
+            with reporting(self._context, "ci", "interrupted requests"):
                 self.work(wait_seconds=WAIT_SECONDS)
                 continue
             stop.wait(RETRY_SECONDS)
@@ -94,13 +94,13 @@ class JobResumer:
         Raises:
             UserFacingError: If a request could not be resumed, but a later retry might succeed.
         """
-        entries = self._host.entries(self._position, wait_seconds=wait_seconds)
+        entries = self._context.entries(self._position, wait_seconds=wait_seconds)
         # Every log starts with a policy entry, so a restarted coordinator also checks for requests once.
         if not any(logged.entry.type is EntryType.POLICY for logged in entries):
             self._position += len(entries)
             return
-        with self._host.log() as (state, history):
-            interrupted = find_interrupted(state, history, at=self._host.now())
+        with self._context.log() as (state, history):
+            interrupted = find_interrupted(state, history, at=self._context.now())
         temporary_failure = None
         for ceremony, is_resumable in interrupted:
             if is_resumable and ceremony.ceremony.request_key == Key.of(self._key.public):
@@ -117,13 +117,13 @@ class JobResumer:
         self._position = state.size
 
     def _resume(self, ceremony: CeremonyState, state: LogState) -> None:
-        now = truncate_to_milliseconds(self._host.now())
+        now = truncate_to_milliseconds(self._context.now())
         request = draft_resumed_request(ceremony, state.policy.digest, at=now)
-        with self._host.log() as (_, history):
+        with self._context.log() as (_, history):
             requested_at = first_requested_at(
                 ceremony, ceremonies_of(history, request.product, request.version)
             )
-        attachments = self._host.attachments(attachments_of(request))
+        attachments = self._context.attachments(attachments_of(request))
         evidence = {
             file.name: attachments[file.attachment].content
             for file in require_readable(ceremony.notes).evidence
@@ -134,30 +134,30 @@ class JobResumer:
         check_job(
             request, evidence, require_readable(state.settings), at=requested_at if is_same_log else now
         )
-        self._host.submit(sign_payload(write_payload(request), self._key), [*attachments.values()])
+        self._context.submit(sign_payload(write_payload(request), self._key), [*attachments.values()])
 
 
 MAX_KEYS_AGE: Final = timedelta(minutes=1)
 """How long an issuer's keys are cached. Caching keeps callers from flooding the issuer with requests."""
 
 
-def serve(host: SubscriberHost, stop: threading.Event) -> None:
+def serve(context: ServiceContext, stop: threading.Event) -> None:
     """Run the coordinator's service for CI jobs, if ``coordinator.toml`` sets ``job_key`` under ``[ci]``."""
-    with reading_settings(host.settings_file, "ci") as fields:
+    with reading_settings(context.settings_file, "ci") as fields:
         if not fields.names():
             return
         fields.require_known("job_key")
-        source = resolve_source(fields.text("job_key"), host.settings_file.parent)
+        source = resolve_source(fields.text("job_key"), context.settings_file.parent)
     key = open_key(source, bytes)
-    host.admit_jobs(OidcAdmission(host, key).admit)
-    JobResumer(host, key).follow(stop)
+    context.admit_jobs(OidcAdmission(context, key).admit)
+    JobResumer(context, key).follow(stop)
 
 
 class OidcAdmission:
     """Authenticates a CI job by its token, and only then parses and submits the job's request."""
 
-    def __init__(self, host: SubscriberHost, key: PrivateKey) -> None:
-        self._host, self._key = host, key
+    def __init__(self, context: ServiceContext, key: PrivateKey) -> None:
+        self._context, self._key = context, key
         self._fetches: dict[str, tuple[datetime, asyncio.Task[IssuerKeys]]] = {}
         self._submit_lock = threading.Lock()
 
@@ -168,7 +168,7 @@ class OidcAdmission:
         product, version, token = check_name(parts[1]), check_version(parts[2]), parts[3].encode()
         keys = await self._fetch_keys(find_job(require_readable(state.settings), product).issuer)
         push = open_token(
-            token, keys, require_readable(state.settings), product, version, at=self._host.now()
+            token, keys, require_readable(state.settings), product, version, at=self._context.now()
         )
         start = partial(self._start, (product, version), token, keys, state)
         return AdmittedJob(person=push.person, key=self._key.public, start=start)
@@ -179,7 +179,7 @@ class OidcAdmission:
         Concurrent callers share the result of one download, even if it fails, and wait without blocking a
         thread.
         """
-        at = self._host.now()
+        at = self._context.now()
         if issuer not in self._fetches or at - self._fetches[issuer][0] >= MAX_KEYS_AGE:
             self._fetches[issuer] = at, asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))
         _, fetch = self._fetches[issuer]
@@ -206,7 +206,7 @@ class OidcAdmission:
             ticket=sent.ticket or None,
         )
         with self._submit_lock:
-            at = self._host.now()
+            at = self._context.now()
             person = check_token(token, keys, require_readable(state.settings), params, at=at).person
             existing, is_logged = self._find_existing(params, token)
             if existing is not None:
@@ -214,7 +214,7 @@ class OidcAdmission:
             files[TOKEN_FILE] = token
             attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
             payload = write_payload(_draft_request(params, person, attached, state, at))
-            self._host.submit(sign_payload(payload, self._key), [*attached.values()])
+            self._context.submit(sign_payload(payload, self._key), [*attached.values()])
             return read_payload(payload, Request).digest
 
     def _find_existing(self, params: JobRequestParams, token: bytes) -> tuple[str | None, bool]:
@@ -224,14 +224,14 @@ class OidcAdmission:
         a replay, such as reopening a rejected request, this method raises ``job.used`` if the token belongs
         only to requests that ended unapproved.
         """
-        with self._host.log() as (state, history):
+        with self._context.log() as (state, history):
             ceremonies = ceremonies_of(history, params.product, params.version)
             machines = require_readable(state.settings).job_machines
         existing, is_logged = None, False
         for ceremony in (ceremony for ceremony in ceremonies if ceremony.request.signer in machines):
             evidence = require_readable(ceremony.notes).evidence
             token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
-            for attachment in self._host.attachments(token_digests).values():
+            for attachment in self._context.attachments(token_digests).values():
                 claims = _read_claims(attachment.content)
                 is_logged |= claims == _read_claims(token)
                 if ceremony.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:

@@ -13,7 +13,7 @@ import secrets
 import threading
 from typing import Final
 
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 
 _KEY_NAME: Final = ("passkeys", "link key")
 _KEY_BYTES: Final = 32
@@ -21,14 +21,14 @@ _TOKEN_BYTES: Final = 16
 _key_lock = threading.Lock()
 
 
-def link_token(host: SubscriberHost, request: str, name: str) -> str:
+def link_token(context: ServiceContext, request: str, name: str) -> str:
     """Return the token that lets one signer read one request. The first call creates the key."""
     with _key_lock:  # Otherwise, two notification channels could each create a key.
-        if (key := host.get_value(*_KEY_NAME)) is None:
-            host.put_value(*_KEY_NAME, key := secrets.token_bytes(_KEY_BYTES))
+        if (key := context.get_value(*_KEY_NAME)) is None:
+            context.put_value(*_KEY_NAME, key := secrets.token_bytes(_KEY_BYTES))
     return hmac.digest(key, f"{request} {name}".encode(), "sha256")[:_TOKEN_BYTES].hex()
 
 
-def passkey_link(host: SubscriberHost, page: str, request: str, name: str) -> str:
+def passkey_link(context: ServiceContext, page: str, request: str, name: str) -> str:
     """Return a signer's link to a request on the approval page that has the origin ``page``."""
-    return f"{page}/#{request.removeprefix('sha256:')}/{name}/{link_token(host, request, name)}"
+    return f"{page}/#{request.removeprefix('sha256:')}/{name}/{link_token(context, request, name)}"

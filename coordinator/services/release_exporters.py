@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Publishes an add-on's files for each valid release, and withdraws them when it becomes invalid.
+"""Publishes a service's files for each valid release, and withdraws them when it becomes invalid.
 
 The files are meant for standard tools such as GPG, which cannot check whether Quorumseal has revoked a
 release. For that reason, nothing is published for a break-glass release, whose approval expires, and all
-add-ons share the logic in this module that withdraws their files.
+services share the logic in this module that withdraws their files.
 """
 
 import threading
@@ -25,14 +25,14 @@ from coordinator.publishing.release_scans import (
     read_page,
     scans_since,
 )
-from coordinator.services.log_subscribers import MAX_PAUSE_SECONDS, WAIT_SECONDS, SubscriberHost
-from quorumseal.addon_api.host_interfaces import reporting
+from coordinator.services.context import MAX_PAUSE_SECONDS, WAIT_SECONDS, ServiceContext
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.system.services import reporting
 
 Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
 """A function that identifies what the exported files depend on apart from the release, such as a key.
@@ -42,7 +42,7 @@ When the returned string changes, the files are withdrawn and published again.
 
 
 class ReleaseExporter:
-    """Maintains a directory ``PRODUCT@VERSION.ADD_ON`` next to the bundle of each valid release.
+    """Maintains a directory ``PRODUCT@VERSION.SERVICE`` next to the bundle of each valid release.
 
     ``make`` returns the contents of the directory, by file name. If it raises an exception, it is retried
     with exponential backoff. It must be idempotent, because a call can be repeated after a crash.
@@ -50,31 +50,31 @@ class ReleaseExporter:
 
     def __init__(
         self,
-        host: SubscriberHost,
-        add_on: str,
+        context: ServiceContext,
+        service: str,
         make: Callable[[CeremonyState], Mapping[str, bytes]],
         *,
         edition: Edition = lambda *_: "",
     ) -> None:
-        self._host, self._add_on, self._make, self._edition = host, add_on, make, edition
+        self._context, self._service, self._make, self._edition = context, service, make, edition
         self._retries: dict[str, tuple[float, float]] = {}
         """The next retry time and backoff delay of each release, so one failure does not block the rest."""
 
     def follow(self, stop: threading.Event) -> None:
-        """Process the log until ``stop`` is set. Errors are reported to the host instead of raised."""
-        self._host.expect(self._add_on)
+        """Process the log until ``stop`` is set. Errors are reported instead of raised."""
+        self._context.expect(self._service)
         while not stop.is_set():
-            with reporting(self._host, self._add_on):
+            with reporting(self._context, self._service):
                 self.work(stop, wait_seconds=WAIT_SECONDS)
                 continue
             stop.wait(WAIT_SECONDS)
 
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
         """Queue the releases that new log entries affect, and process the queue for about one second."""
-        stored_cursor = self._host.get_value(self._add_on, CURSOR_KEY)
+        stored_cursor = self._context.get_value(self._service, CURSOR_KEY)
         cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
-        has_news = self._host.entries(cursor.position, wait_seconds=wait_seconds)
-        if not self._host.is_serving:
+        has_news = self._context.entries(cursor.position, wait_seconds=wait_seconds)
+        if not self._context.is_serving:
             return
         if has_news or cursor.scans:
             cursor = self._advance(cursor)
@@ -88,12 +88,12 @@ class ReleaseExporter:
                 finished.add(release)
         cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
         if (written := write_file(cursor)) != stored_cursor:
-            self._host.put_value(self._add_on, CURSOR_KEY, written)
+            self._context.put_value(self._service, CURSOR_KEY, written)
 
     def _advance(self, cursor: DeliveryCursor) -> DeliveryCursor:
         # Failing releases do not count as work, so a signing outage cannot stop a scan that withdraws files.
         is_busy = len({*cursor.due} - self._retries.keys()) >= MAX_PAGE_RELEASES
-        with self._host.log() as (state, history):
+        with self._context.log() as (state, history):
             new = [*scans_since(cursor.position, state, history)]
             touched, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
         due = tuple(dict.fromkeys([*touched, *cursor.due]))
@@ -107,7 +107,7 @@ class ReleaseExporter:
         due, pause = self._retries.get(release, (0, WAIT_SECONDS))
         if time.monotonic() < due:
             return False
-        with reporting(self._host, self._add_on, release):
+        with reporting(self._context, self._service, release):
             if self._reconcile(release):
                 self._retries.pop(release, None)
                 return True
@@ -121,11 +121,11 @@ class ReleaseExporter:
             False if the release is on hold. A hold expires without a log entry, so the release must stay in
             the queue.
         """
-        record = find_delivered(self._host.get_value, self._add_on, release)
-        with self._host.log() as (state, history):
+        record = find_delivered(self._context.get_value, self._service, release)
+        with self._context.log() as (state, history):
             cases = find_ceremonies(history, index_keys.released(*release.split("@", 1)))
             conditions = {
-                validity_of(ceremony_state, state, history, at=self._host.now()).condition: ceremony_state
+                validity_of(ceremony_state, state, history, at=self._context.now()).condition: ceremony_state
                 for ceremony_state in cases
                 if ceremony_state.release == release
             }
@@ -135,12 +135,12 @@ class ReleaseExporter:
             edition = self._edition(state, ceremony_state)
             wanted = DeliveryRecord(request=ceremony_state.request.digest, edition=edition)
         if record is not None and replace(record, is_done=False) != wanted:
-            store_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
-            self._host.put_beside(self._add_on, release, {})
-            store_delivered(self._host.put_value, self._add_on, release, record := None)
+            store_delivered(self._context.put_value, self._service, release, replace(record, is_done=False))
+            self._context.put_beside(self._service, release, {})
+            store_delivered(self._context.put_value, self._service, release, record := None)
         if ceremony_state is not None and wanted is not None and not (record and record.is_done):
             # Record the attempt first, so that partly published files are also withdrawn later.
-            store_delivered(self._host.put_value, self._add_on, release, wanted)
-            self._host.put_beside(self._add_on, release, self._make(ceremony_state))
-            store_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
+            store_delivered(self._context.put_value, self._service, release, wanted)
+            self._context.put_beside(self._service, release, self._make(ceremony_state))
+            store_delivered(self._context.put_value, self._service, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions

@@ -15,14 +15,14 @@ from typing import Final, Self
 
 from cryptography.x509 import Certificate
 
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.interop.rfc3161 import (
-    ADD_ON,
     MAX_RESPONSE_BYTES,
     RESPONSE_FILE,
+    SERVICE,
     load_root,
     open_timestamp_response,
     write_request,
@@ -31,6 +31,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl, parse_http_url
+from quorumseal.system.settings import reading_settings
 
 MAX_CALL_SECONDS: Final = 10.0
 _COMMIT_FILE: Final = "commit.json"
@@ -73,13 +74,17 @@ class TimestampAuthority(Frozen):
         return UserFacingError("timestamp.unreachable", reason, next_step)
 
 
-def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
-    """Keep the published timestamps in sync with the valid releases until ``stop`` is set."""
-    ReleaseExporter(host, ADD_ON, lambda ceremony: make_files(host, authority, ceremony)).follow(stop)
+def serve(context: ServiceContext, stop: threading.Event) -> None:
+    """Publish timestamps until ``stop`` is set. Return immediately if no authority is configured."""
+    with reading_settings(context.settings_file, "timestamps") as fields:
+        if not fields.names():
+            return
+        authority = TimestampAuthority.read(fields, context.settings_file.parent)
+    ReleaseExporter(context, SERVICE, lambda ceremony: make_files(context, authority, ceremony)).follow(stop)
 
 
 def make_files(
-    host: SubscriberHost, authority: TimestampAuthority, ceremony: CeremonyState
+    context: ServiceContext, authority: TimestampAuthority, ceremony: CeremonyState
 ) -> dict[str, bytes]:
     """Return the contents of a release's timestamp directory, by file name.
 
@@ -88,6 +93,6 @@ def make_files(
     """
     commit = ceremony.chain[-1].entry.data
     storage_key = f"answer {digest_of(commit)}"
-    if (response_der := host.get_value(ADD_ON, storage_key)) is None:
-        host.put_value(ADD_ON, storage_key, response_der := authority.fetch_response(commit))
+    if (response_der := context.get_value(SERVICE, storage_key)) is None:
+        context.put_value(SERVICE, storage_key, response_der := authority.fetch_response(commit))
     return {_COMMIT_FILE: commit, RESPONSE_FILE: response_der}

@@ -72,7 +72,7 @@ attachments: Final = Table(
     Column("digest", Text, primary_key=True),
     Column("data", LargeBinary, nullable=False),
 )
-# This table is the key-value store for data outside the log, such as invitations and add-on state.
+# This table is the key-value store for data outside the log, such as invitations and service state.
 papers: Final = Table(
     "papers",
     metadata,

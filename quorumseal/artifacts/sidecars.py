@@ -1,15 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes the sidecar directories that add-ons publish next to a bundle, such as ``widget@1.0.signatures``."""
+"""Writes the sidecar directories next to a bundle, such as ``widget@1.0.signatures``."""
 
 import os
 import shutil
 from collections.abc import Collection
 from contextlib import suppress
+from typing import Final
 
-from quorumseal.addon_registry import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.terminal.untrusted_text import shell_quote
+
+SIDECAR_FILES: Final = frozenset(
+    {
+        *(f"signatures/release-key.{suffix}" for suffix in ("asc", "pem", "ssh")),
+        *(f"signatures/SHA256SUMS{suffix}" for suffix in ("", ".asc", ".sig", ".ssh.sig")),
+        *(f"signatures/{name}" for name in ("files.sigstore.json", "images.json", "vsa.intoto.jsonl")),
+        "timestamps/commit.json",
+        "timestamps/commit.tsr",
+    }
+)
+"""The only files that an agent accepts from the coordinator along with a bundle, as ``KIND/NAME``."""
+SIDECAR_DIRECTORIES: Final = tuple(sorted({path.partition("/")[0] for path in SIDECAR_FILES}))
 
 
 def write_sidecars(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> list[str]:

@@ -17,7 +17,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.files import read_bytes
 from quorumseal.system.http_client import HttpClient, HttpUrl, parse_http_url, tls_context
 
-ADD_ON: Final = "notifications"
+SERVICE: Final = "notifications"
 MAX_CHANNELS: Final = 16
 _MAX_SECRET_BYTES: Final = 4096
 _EMAIL_KEYS: Final = "server", "security", "sender", "user", "password_file"

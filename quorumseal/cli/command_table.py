@@ -6,15 +6,32 @@ The table names modules with strings, so that running one command does not impor
 
 from argparse import ArgumentParser
 from importlib import import_module
-from typing import Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
-from quorumseal.addon_registry import ADD_ONS, Command
+from quorumseal.frozen import Frozen
+
+if TYPE_CHECKING:
+    from quorumseal.cli.doctor_results import DoctorChecks
 
 _Options = TypeVar("_Options")
 
 
+class Command(Frozen, kw_only=False):
+    """A command of the ``quorumseal`` program.
+
+    Attributes:
+        module: The name of the module that implements the command.
+        help: The one-line summary that appears in lists of commands.
+        success_field: The field of the ``--json`` output that is false if the command fails.
+    """
+
+    module: str
+    help: str
+    success_field: str = "done"
+
+
 class CommandModule(Protocol[_Options]):
-    """The interface of a module that implements a command, either in the core or in an add-on."""
+    """The interface of a module that implements a command."""
 
     @property
     def ABOUT(self) -> str:  # noqa: N802 - a constant of the module
@@ -31,20 +48,21 @@ class CommandModule(Protocol[_Options]):
         """Run the command and return its exit code. To fail, raise a ``QuorumsealError``."""
 
 
-_CONSUMER: Final = "quorumseal.verification"
+_VERIFY: Final = "quorumseal.verification"
 _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANIZATION: Final = "signer_agent.organization"
+_RELEASE_KEY: Final = "signer_agent.release_key"
 _OPERATOR: Final = "coordinator.commands"
 
 # fmt: off
-_CORE_COMMANDS: Final = {
+COMMANDS: Final = {
     "verify": Command(
-        f"{_CONSUMER}.verify_command", "Verify that files belong to an approved release", "verified"
+        f"{_VERIFY}.verify_command", "Verify that files belong to an approved release", "verified"
     ),
     "trust update": Command(
-        f"{_CONSUMER}.trust_update_command", "Update a trust file to the latest root and policy", "trusted"
+        f"{_VERIFY}.trust_update_command", "Update a trust file to the latest root and policy", "trusted"
     ),
 
     "request": Command(f"{_REQUESTS}.request_command", "Request approval for a release"),
@@ -87,19 +105,44 @@ _CORE_COMMANDS: Final = {
     "coordinator backup": Command(f"{_OPERATOR}.backup_command", "Back up the coordinator while it runs"),
     "coordinator restore": Command(f"{_OPERATOR}.restore_command", "Restore from a backup or a log export"),
     "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "Propose a new key for the log"),
+
+    "release-key create": Command(
+        f"{_RELEASE_KEY}.create_command", "Create a release key for GPG and other tools"
+    ),
+    "release-key sign": Command(
+        f"{_RELEASE_KEY}.sign_command", "Sign an approved release with the release key"
+    ),
+    "release-key reshare": Command(
+        f"{_RELEASE_KEY}.threshold.reshare_command", "Reshare a threshold key to new holders"
+    ),
+    "compare": Command(
+        "signer_agent.inspection.compare_command", "Compare an artifact with an earlier version", "compared"
+    ),
+    "approval-page": Command(
+        f"{_ORGANIZATION}.approval_page_command", "Generate the web page for approving on a phone"
+    ),
+    "monitor": Command("signer_agent.monitor.command", "Report anything unapproved that registries serve"),
+
+    "audit query": Command("auditor.query_command", "Answer an audit question from the log"),
+    "audit check": Command("auditor.check_command", "Verify the log or an audit pack, and list exceptions"),
+    "audit export": Command("auditor.export_command", "Write an audit pack, or stream log entries"),
 }
 # fmt: on
-
-COMMANDS: Final = _CORE_COMMANDS | {
-    name: command for package, add_on in ADD_ONS.items() for name, command in add_on.commands.items()
+_DOCTOR_CHECKS: Final = {
+    "agent": "signer_agent.service.doctor_checks",
+    "coordinator": f"{_OPERATOR}.doctor_checks",
 }
+"""``doctor`` is the only command that both programs implement."""
+
 GROUPS: Final = {
     "trust": "Update a trust file",
     "agent": "Run your agent, or print an API token",
     "policy": "View or change signers and approval rules",
     "key": "Rotate, block, or set up a key",
     "coordinator": "Set up and run the server",
-} | {name: summary for add_on in ADD_ONS.values() for name, summary in add_on.groups.items()}
+    "release-key": "Sign approved releases for tools such as GPG and cosign",
+    "audit": "Verify, query, and export the log",
+}
 """The summary of each command group. A group is the first word of commands that have two words."""
 
 HELP_SECTIONS: Final = {
@@ -116,3 +159,8 @@ HELP_SECTIONS: Final = {
 def load_command(name: str) -> CommandModule[Any]:
     """Import and return the module of a command, such as ``policy show``."""
     return import_module(COMMANDS[name].module)
+
+
+def load_doctor_checks(program: str) -> "DoctorChecks":
+    """Import and return the part of ``doctor`` that examines the ``agent`` or the ``coordinator``."""
+    return import_module(_DOCTOR_CHECKS[program])

@@ -5,11 +5,11 @@ import os
 import sys
 from argparse import ArgumentParser
 from collections.abc import Sequence
-from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.doctor_results import DiagnosticResult, DoctorChecks, result_from_error
+from quorumseal.cli.command_table import load_doctor_checks
+from quorumseal.cli.doctor_results import DiagnosticResult, result_from_error
 from quorumseal.cli.options import HomeOption
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, missing_extra_error
 from quorumseal.frozen import Frozen, plain
@@ -33,8 +33,6 @@ class _Program(Frozen, kw_only=False):
     """The agent or the coordinator, and how ``doctor`` finds the directory with its settings and data."""
 
     name: str
-    module: str
-    """The name of the module that implements ``DoctorChecks`` for this program."""
     settings_file: str
     environment_variable: str
     default: str
@@ -44,12 +42,9 @@ class _Program(Frozen, kw_only=False):
         return Path(os.environ.get(self.environment_variable) or os.path.expanduser(self.default))
 
 
-_AGENT: Final = _Program(
-    "agent", "signer_agent.service.doctor_checks", "agent.toml", "QUORUMSEAL_HOME", "~/.quorumseal"
-)
+_AGENT: Final = _Program("agent", "agent.toml", "QUORUMSEAL_HOME", "~/.quorumseal")
 _COORDINATOR: Final = _Program(
     "coordinator",
-    "coordinator.commands.doctor_checks",
     "coordinator.toml",
     "QUORUMSEAL_DATA_DIR",
     "quorumseal-coordinator",
@@ -101,7 +96,7 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     try:
         if program is _COORDINATOR:
             check_unix("The coordinator")
-        checks: DoctorChecks = import_module(program.module)
+        checks = load_doctor_checks(program.name)
         found.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
     except QuorumsealError as failure:
         found.append(result_from_error(failure))

@@ -29,7 +29,7 @@ MAX_RESPONSE_BYTES: Final = 16 << 10
 MAX_PATH_CERTIFICATES: Final = 4
 MAX_ELEMENTS_PER_FIELD: Final = 8
 MAX_CLOCK_ERROR: Final = timedelta(hours=1)
-ADD_ON: Final = "timestamps"
+SERVICE: Final = "timestamps"
 RESPONSE_FILE: Final = "commit.tsr"
 _SHA256: Final = "2.16.840.1.101.3.4.2.1"
 _SHA2: Final = frozenset({_SHA256, "2.16.840.1.101.3.4.2.2", "2.16.840.1.101.3.4.2.3"})

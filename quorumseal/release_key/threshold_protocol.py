@@ -12,9 +12,9 @@ from quorumseal.release_key.dkg import DkgContribution, DkgParams, ThresholdKey
 from quorumseal.statements.policy_settings import MAX_HOLDERS, MIN_KEY_THRESHOLD, Confirmation
 
 HOLDER_POLL_RPC: Final = "key-shares"
-"""The name of the add-on RPC that carries a ``HolderPoll``."""
+"""The name of the service RPC that carries a ``HolderPoll``."""
 KEY_GENERATION_RPC: Final = "new-key-shares"
-"""The name of the add-on RPC that carries a ``KeyGenerationRequest``."""
+"""The name of the service RPC that carries a ``KeyGenerationRequest``."""
 _Commitment: TypeAlias = Annotated[bytes, hex_format(64)]
 
 

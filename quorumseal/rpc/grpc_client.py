@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from quorumseal.addon_registry import SIDECAR_FILES
+from quorumseal.artifacts.sidecars import SIDECAR_FILES
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.proofs.log.merkle import HASH_SIZE
@@ -156,8 +156,8 @@ class GrpcTransport:
                     sorted(file for file in answer.sidecar_files.items() if file[0] in SIDECAR_FILES)
                 ),
                 undelivered=tuple(
-                    PendingDelivery(add_on=check_name(name), trouble=answer.pending_add_ons[name])
-                    for name in at_most(MAX_PLACES, sorted(answer.pending_add_ons))
+                    PendingDelivery(service=check_name(name), trouble=answer.pending_sidecars[name])
+                    for name in at_most(MAX_PLACES, sorted(answer.pending_sidecars))
                 ),
             )
 
@@ -182,8 +182,10 @@ class GrpcTransport:
     def enroll(self, enrollment: Envelope) -> None:
         self._call(wire.EnrollRequest(enrollment=write_envelope(enrollment)), wire.EnrollResponse)
 
-    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        request = wire.CallAddOnRequest(add_on=add_on, message=message, max_wait=write_duration(wait_seconds))
+    def call_add_on(self, service: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        request = wire.CallAddOnRequest(
+            add_on=service, message=message, max_wait=write_duration(wait_seconds)
+        )
         return self._call(request, wire.CallAddOnResponse, CALL_SECONDS + wait_seconds).message
 
     def close(self) -> None:

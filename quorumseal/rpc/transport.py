@@ -78,15 +78,15 @@ class PendingPolicyChanges(Frozen):
 
 
 class PendingDelivery(Frozen):
-    """Output that an add-on has not yet delivered for a release."""
+    """Output that a service has not yet delivered for a release."""
 
-    add_on: str
+    service: str
     trouble: str
     """The reason for the delay, or an empty string if the delivery is still in progress."""
 
 
 class PublishedRelease(Frozen):
-    """One release's bundle, the status file, and any files that add-ons generated for the release."""
+    """One release's bundle, the status file, and any files that services generated for the release."""
 
     bundle_name: str
     bundle: bytes
@@ -94,7 +94,7 @@ class PublishedRelease(Frozen):
     places: tuple[str, ...]
     """The locations where the coordinator has published the files."""
     beside: tuple[tuple[str, bytes], ...] = ()
-    """The path (``ADD_ON/NAME``) and content of each file that add-ons generated, if the release is valid."""
+    """The path (``KIND/NAME``) and content of each sidecar file, if the release is valid."""
     undelivered: tuple[PendingDelivery, ...] = ()
 
 
@@ -154,8 +154,8 @@ class Transport(LogSource, Protocol):
     def enroll(self, enrollment: Envelope) -> None:
         """Submit the public keys of a new signer, or the replacement keys of an existing signer."""
 
-    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        """Send a message to an add-on on the coordinator. Returns its response, or empty bytes on timeout."""
+    def call_add_on(self, service: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        """Send a message to a service on the coordinator. Returns its response, or empty bytes on timeout."""
 
     def close(self) -> None: ...
 

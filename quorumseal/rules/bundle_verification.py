@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Verifies the bundle of a whole release, for the add-ons that vouch for a release without its files."""
+"""Verifies the bundle of a whole release, for callers that vouch for a release without its files."""
 
 from datetime import datetime
 

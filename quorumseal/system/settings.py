@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Loads ``coordinator.toml`` and ``agent.toml``, and rejects settings that nothing reads.
 
-The coordinator or the agent reads the top-level keys of its file, and each add-on reads its own table.
+The coordinator or the agent reads the top-level keys of its file, and each service reads its own table.
 """
 
 from collections.abc import Collection, Iterator
@@ -48,7 +48,7 @@ def read_all_settings(file: Path) -> dict[str, JsonValue]:
 
 
 def require_known_tables(file: Path, known: Collection[str]) -> None:
-    """Raise an error if a settings file has an unknown table, because a typo would leave an add-on off."""
+    """Raise an error if a settings file has an unknown table, because a typo would leave a service off."""
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
             reason = _describe(file, f"[{name}] is not a known table")

@@ -6,10 +6,11 @@ reads files and presents results, as described under "The command" in docs/refer
 decision about whether a bundle proves a release is made by ``quorumseal.kernel``.
 
 A verification starts in ``trust_context``, which loads the consumer's trust file and the available status
-files (signed lists of approved and revoked releases). ``verification`` then hashes the files, asks
-``bundle_discovery`` which bundles to try, and passes each bundle to the kernel. ``verified_screen`` presents
-a successful result, and ``error_messages`` turns the kernel's error codes into sentences.
-``verify_manifest`` repeats the process for a list of files.
+files (signed lists of approved and revoked releases). ``verify`` then hashes the files, and ``hashed_files``
+asks ``bundle_discovery`` which bundles to try and passes each bundle to the kernel. ``verified_screen``
+presents the ``result``, and ``error_messages`` turns the kernel's error codes into sentences.
+``verify_manifest``, ``images``, ``platform_signed``, and ``timestamps`` each implement one option of the
+command.
 
 The modules whose names end in ``_command`` define the command-line interface.
 """

@@ -24,8 +24,9 @@ from quorumseal.statements.policy_settings import published_images
 from quorumseal.system.files import read_bytes
 from quorumseal.verification.bundle_discovery import check_bundle_name
 from quorumseal.verification.error_messages import explaining
+from quorumseal.verification.hashed_files import describe_expected_release
+from quorumseal.verification.result import VerificationResult, VerifyOptions
 from quorumseal.verification.trust_context import TrustContext
-from quorumseal.verification.verify import VerificationResult, VerifyOptions, describe_expected_release
 
 BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
 MAX_VERIFICATION_SECONDS: Final = 20.0

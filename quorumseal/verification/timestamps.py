@@ -7,7 +7,7 @@ from pathlib import Path
 from quorumseal.errors import UserFacingError, missing_extra_error
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.verification.verify import VerificationResult
+from quorumseal.verification.result import VerificationResult
 
 
 def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
@@ -21,7 +21,7 @@ def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
     except ModuleNotFoundError:
         reason = "The library that verifies timestamps is not installed"
         raise missing_extra_error(reason, "timestamps") from None
-    root, directory = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.ADD_ON}"
+    root, directory = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.SERVICE}"
     path = Path(verified.bundle).parent / directory / rfc3161.RESPONSE_FILE
     if not path.is_file():
         reason = f"no timestamp was found in {shell_quote(directory)}"

@@ -16,8 +16,9 @@ from quorumseal.terminal.error_screen import fact_text
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, distance_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
+from quorumseal.verification.result import VerificationResult
 from quorumseal.verification.trust_context import TrustContext
-from quorumseal.verification.verify import VerificationResult, describe_paths
+from quorumseal.verification.verify import describe_paths
 
 
 def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[str]) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs an add-on's worker module in a child process.
+"""Runs a worker module in a child process.
 
 Workers parse untrusted data such as archives. A separate process keeps a crash or a memory bug in a parser
 away from the process that has unlocked the signing key. The child process is not a sandbox by itself.
@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 from tempfile import TemporaryFile
-from typing import Final, Protocol
+from typing import Final
 
 from quorumseal.errors import QuorumsealError, require
 
@@ -18,13 +18,6 @@ _SECRET_PREFIXES: Final = (
     "VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_", "SSH_", "ACTIONS_ID_TOKEN_", "QUORUMSEAL_TOKEN",
 )  # fmt: skip
 _MAX_WINDOWS_MEMORY_BYTES: Final = 4 << 30
-
-
-class Worker(Protocol):
-    """The interface of an inspector, a diff reader, or an image reader, which is run with ``python -m``."""
-
-    def main(self) -> None:
-        """Read one JSON request from standard input, and write the response to standard output."""
 
 
 def keyless_environment() -> dict[str, str]:
@@ -52,7 +45,7 @@ def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: floa
                 until=time.monotonic() + max_seconds,
             )
         with TemporaryFile() as output:
-            subprocess.run(  # noqa: S603 - the module name comes from the add-on registry
+            subprocess.run(  # noqa: S603 - the module name is a constant
                 # Without -P, Python would import from the current directory, which may contain downloads.
                 [sys.executable, "-P", "-m", module],
                 env=keyless_environment(),

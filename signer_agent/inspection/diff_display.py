@@ -12,7 +12,6 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Final, TextIO
 
-from quorumseal.addon_registry import DIFF_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.platforms.programs import split_command
 from quorumseal.proofs.strict_json.objects import JsonObject
@@ -24,6 +23,7 @@ from signer_agent.inspection.inspector_runner import InspectionInput
 
 MAX_DIFF_SECONDS: Final = 300.0
 _MAX_DIFF_BYTES: Final = 256 << 20
+_WORKER: Final = "signer_agent.inspection.diff.worker"
 
 
 class DiffFormat(StrEnum):
@@ -52,14 +52,9 @@ class DiffParams(JsonObject):
 
 def render_diff_in_worker(params: DiffParams) -> str:
     """Run the diff worker, and return the diff in the format that ``params`` specifies."""
-    if not DIFF_READERS:
-        reason = "Viewing a diff requires the inspect add-on, which is missing"
-        raise UserFacingError("usage.install", reason, "Reinstall Quorumseal with all of its add-ons.")
     request = json.dumps(params.to_json()).encode()
     try:
-        return run_worker(
-            DIFF_READERS[0], request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS
-        ).decode()
+        return run_worker(_WORKER, request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS).decode()
     except QuorumsealError:
         next_step = "Check that --source is a Git repository or a commit." if params.source else "Try again."
         raise UserFacingError("review.diff", "The diff could not be generated", next_step) from None

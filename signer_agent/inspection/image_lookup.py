@@ -6,10 +6,10 @@ that has unlocked the signing key.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final
 
-from quorumseal.addon_registry import IMAGE_READERS
-from quorumseal.errors import QuorumsealError, UserFacingError, require
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, read_file, write_file
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.record.finding_types import Finding
@@ -21,6 +21,7 @@ MAX_DESCRIPTION_SECONDS: Final = 20.0
 UNAVAILABLE_CODES: Final = frozenset(
     {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "add_on.failed"}
 )
+_WORKER: Final = "signer_agent.inspection.image_lookup_worker"
 
 
 class ImageQuery(JsonObject):
@@ -80,20 +81,15 @@ class ImageDescriptions(Document):
     images: tuple[ImageDescription, ...]
 
 
-def describe(
-    queries: Sequence[ImageQuery], modules: Sequence[str] = IMAGE_READERS
-) -> tuple[ImageDescription, ...]:
+def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
     """Return one description for each query. A failure is reported in the description instead of raised."""
     request, seconds = write_file(ImageQueries(images=tuple(queries))), 2 * MAX_DESCRIPTION_SECONDS
-    for module in modules:
-        try:
-            response = run_worker(module, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
-            found = read_file(response, ImageDescriptions).images
-            require(len(found) == len(queries), "format.malformed")
-        except QuorumsealError:
-            continue
-        return found
-    reason = "The add-on that looks up images is missing, failed, or timed out"
+    with suppress(QuorumsealError):
+        response = run_worker(_WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
+        found = read_file(response, ImageDescriptions).images
+        if len(found) == len(queries):
+            return found
+    reason = "The process that looks up images failed or timed out"
     next_step = "Try again. If the problem persists, reinstall Quorumseal."
     failure = ImageLookupFailure(code="add_on.failed", reason=reason, next_step=next_step)
     return (ImageDescription(trouble=failure),) * len(queries)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The child process that resolves image tags to digests and describes the images for an agent.
 
-``signer_agent.inspection.image_lookup`` starts this process, writes queries to its standard input, and reads the
-descriptions from its standard output.
+``signer_agent.inspection.image_lookup`` starts this process, writes queries to its standard input, and reads
+the descriptions from its standard output.
 """
 
 import sys

@@ -1,17 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the inspectors, which examine a release's artifacts and evidence and report findings.
+"""Runs the inspector, which examines a release's artifacts and evidence and reports findings.
 
-Each inspector runs in a child process, so that untrusted files are not parsed in the process that has
+The inspector runs in a child process, so that untrusted files are not parsed in the process that has
 unlocked the signing key.
 """
 
 import hashlib
 import json
-from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from quorumseal.addon_registry import INSPECTED_CHECKS, INSPECTORS
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
@@ -23,6 +21,12 @@ from signer_agent.inspection.child_process import run_worker
 MAX_INSPECTION_SECONDS: Final = 120.0
 MAX_INSPECTION_BYTES: Final = MAX_FINDINGS_BYTES
 INSPECTOR_FAILED: Final = "inspector-failed"
+INSPECTED_CHECKS: Final = frozenset({"tests", "vulnerabilities", "provenance"})
+"""The checks that the inspector decides from evidence. Signers confirm all other checks themselves.
+
+The name of each check is also the code of the finding that reports that it passed.
+"""
+_WORKER: Final = "signer_agent.inspection.inspector"
 
 
 class LocalFile(JsonObject):
@@ -37,7 +41,7 @@ class LocalFile(JsonObject):
 
     @property
     def key(self) -> str:
-        """The file's key in the inspectors' cache.
+        """The file's key in the inspector's cache.
 
         The key includes the file's name, because the name affects how the file is parsed.
         """
@@ -62,7 +66,7 @@ class JobSource(JsonObject):
 
 
 class InspectionInput(JsonObject):
-    """The request that an inspector reads from its standard input."""
+    """The request that the inspector reads from its standard input."""
 
     product: Name
     version: str
@@ -83,13 +87,13 @@ class InspectionInput(JsonObject):
     locations: tuple[str, ...] = ()
     """The locations of the product's targets in the policy, such as ``npm:widget``, without registry URLs."""
     memory: str | None = None
-    """The inspectors' cache directory. The agent does not search for a baseline artifact that is cached."""
+    """The inspector's cache directory. The agent does not search for a baseline artifact that is cached."""
     fetch: tuple[str, ...] = ()
-    """The prefixes of the addresses that an inspector may contact, as in the agent's ``fetch`` setting."""
+    """The prefixes of the addresses that the inspector may contact, as in the agent's ``fetch`` setting."""
 
 
 class InspectionResult(JsonObject):
-    """The response that an inspector writes to its standard output."""
+    """The response that the inspector writes to its standard output."""
 
     findings: tuple[Finding, ...] = ()
     checks: frozenset[Name] = frozenset()
@@ -108,26 +112,12 @@ class InspectionResult(JsonObject):
         return cls(findings=(finding,), failed=INSPECTED_CHECKS)
 
 
-def inspect(
-    inputs: InspectionInput,
-    modules: Sequence[str] = INSPECTORS,
-    *,
-    max_seconds: float = MAX_INSPECTION_SECONDS,
-) -> InspectionResult:
-    """Run every inspector, allowing each one ``max_seconds``, and return their combined results."""
-    results = [_run_inspector(module, inputs, max_seconds) for module in modules]
-    return InspectionResult(
-        findings=tuple(finding for result in results for finding in result.findings),
-        checks=frozenset(check for result in results for check in result.checks),
-        failed=frozenset(check for result in results for check in result.failed),
-    )
-
-
-def _run_inspector(module: str, inputs: InspectionInput, max_seconds: float) -> InspectionResult:
+def inspect(inputs: InspectionInput, *, max_seconds: float = MAX_INSPECTION_SECONDS) -> InspectionResult:
+    """Run the inspector, and return its result. A failure is reported in the result instead of raised."""
     request = json.dumps(inputs.to_json()).encode()
     try:
-        response = run_worker(module, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
+        response = run_worker(_WORKER, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
         return InspectionResult.read(FieldReader(read_json(response, max_bytes=MAX_INSPECTION_BYTES)))
     except QuorumsealError:
-        message = f"The files and evidence were not inspected because {module} failed or timed out"
+        message = "The files and evidence were not inspected because the inspector failed or timed out"
         return InspectionResult.unanswered(f"{message}. Try again, or reinstall Quorumseal")

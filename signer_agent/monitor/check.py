@@ -8,11 +8,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Revocation
 from quorumseal.policy.shipped_list import ShippedList
 from quorumseal.record.severity import Severity
+from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import advise
 from signer_agent.monitor.approvals import Release, ReleaseReader, active_revocations
 from signer_agent.monitor.downloads import hash_items, verify_companions
@@ -71,18 +71,18 @@ class Monitor:
         judges = [Judge(Location.parse(text), (), (), shipped) for text in sorted(locations)]
         return self._report(judges, self._read(locations), [], shipped)
 
-    def check(self, host: AgentHost) -> Report:
+    def check(self, context: AgentContext) -> Report:
         """Compare the locations in the policy with the approvals in the log."""
         listings: dict[str, Listing] = {}
-        host.read_all_logs()  # A registry keeps old versions, which would otherwise look unapproved.
+        context.read_all_logs()  # A registry keeps old versions, which would otherwise look unapproved.
         # The log is read after the locations, so that a new approval causes no false finding.
         while True:
-            listings |= self._read(monitored_targets(host.stored_log()[0]).keys() - listings.keys())
-            sync_error = host.sync_if_possible(seconds=MAX_COORDINATOR_SECONDS)
-            state, history = host.stored_log()
+            listings |= self._read(monitored_targets(context.stored_log()[0]).keys() - listings.keys())
+            sync_error = context.sync_if_possible(seconds=MAX_COORDINATOR_SECONDS)
+            state, history = context.stored_log()
             if (targets := monitored_targets(state)).keys() <= listings.keys():
                 break
-        at, shipped = datetime.now(UTC), load_shipped(host, state)
+        at, shipped = datetime.now(UTC), load_shipped(context, state)
         findings = list(log_findings(state, at=at))
         findings += [sync_finding(sync_error, state)] if sync_error else []
         findings += [NO_SHIPPED_LIST] if shipped is None else []
@@ -176,7 +176,7 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
             )
 
 
-def open_monitor(host: AgentHost, token_files: Mapping[str, Path]) -> Monitor:
+def open_monitor(context: AgentContext, token_files: Mapping[str, Path]) -> Monitor:
     """Create the monitor for an agent, with its settings and any additional token files."""
-    fetcher = Fetcher(host.fetch_prefixes, {**read_monitor_settings(host).token_files, **token_files})
-    return Monitor(fetcher, Ledger(host.directory / "monitor.sqlite"))
+    fetcher = Fetcher(context.fetch_prefixes, {**read_monitor_settings(context).token_files, **token_files})
+    return Monitor(fetcher, Ledger(context.directory / "monitor.sqlite"))

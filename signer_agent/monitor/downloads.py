@@ -18,7 +18,6 @@ from contextlib import suppress
 from datetime import timedelta
 from typing import Final
 
-from quorumseal.addon_api.hooks import RELEASE_KEY_FILE_VERIFIER
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
@@ -33,6 +32,7 @@ from signer_agent.monitor.findings import Judge, Status
 from signer_agent.monitor.items import NOT_UNPACKED, CannotTellError, Item
 from signer_agent.monitor.ledger import Sightings
 from signer_agent.monitor.npm import find_difference, is_other_tarball
+from signer_agent.monitor.release_key_files import FILE_NAMES, open_release_key_file
 
 MAX_DOWNLOAD_BYTES: Final = 512 << 20
 _HEADERS: Final = {"Accept": "application/octet-stream"}
@@ -106,7 +106,7 @@ def verify_companions(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> I
 
 def _is_companion(name: str) -> bool:
     """Return whether an asset has a name that makes it worth downloading and verifying."""
-    return bool(re.fullmatch(rf".+@.+\.json|{RELEASE_KEY_FILE_VERIFIER.load().FILE_NAMES}", name))
+    return bool(re.fullmatch(rf".+@.+\.json|{FILE_NAMES}", name))
 
 
 def _open_companion(name: str, data: bytes, release: Release) -> dict[tuple[str, str], bool]:
@@ -115,8 +115,7 @@ def _open_companion(name: str, data: bytes, release: Release) -> dict[tuple[str,
     organisation = state.root.organisation
     with suppress(QuorumsealError):
         if name != bundle_name(ceremony):
-            verifier = RELEASE_KEY_FILE_VERIFIER.load()
-            signed = verifier.open_release_key_file(name, data, organisation, ceremony.ceremony, state.policy)
+            signed = open_release_key_file(name, data, organisation, ceremony.ceremony, state.policy)
             return {(file.name.rpartition("/")[2], file.digest.sha256.hex()): True for file in signed} | own
         # The log has already established the root, and it also decides whether the release is still valid.
         root, day = ceremony.policy.root, timedelta(days=1)

@@ -8,7 +8,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES, ShippedList, read_shipped
@@ -19,6 +18,7 @@ from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import Target
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.times import time_text
+from signer_agent.context import AgentContext
 from signer_agent.monitor.findings import (
     Finding,
     cannot_tell,
@@ -69,19 +69,19 @@ def sync_finding(error: UserFacingError, state: LogState) -> Finding:
     return Finding(severity, f"{error.reason}. The local log ends at {time_text(state.witness_state.at)}.")
 
 
-def load_shipped(host: AgentHost, state: LogState) -> ShippedList | None:
+def load_shipped(context: AgentContext, state: LogState) -> ShippedList | None:
     """Return the list that the policy names. A verified copy is kept for outages of the coordinator."""
     digest = None if isinstance(state.settings, Unreadable) else state.settings.shipped
     if digest is None:
         return {}
-    path = host.directory / f"shipped-{digest.removeprefix('sha256:')}.txt"
+    path = context.directory / f"shipped-{digest.removeprefix('sha256:')}.txt"
     try:
         data = read_bytes(str(path), MAX_SHIPPED_BYTES) if path.exists() else None
         if data is None or digest_of(data) != digest:
             # The command and the service can run at the same time, and must not append to the same file.
-            with TemporaryDirectory(dir=host.directory) as directory:
+            with TemporaryDirectory(dir=context.directory) as directory:
                 draft = Path(directory, path.name)
-                host.download(digest, draft, max_bytes=MAX_SHIPPED_BYTES, seconds=MAX_COORDINATOR_SECONDS)
+                context.download(digest, draft, max_bytes=MAX_SHIPPED_BYTES, seconds=MAX_COORDINATOR_SECONDS)
                 data = draft.read_bytes()
                 draft.replace(path)
         return read_shipped(data)

@@ -4,10 +4,10 @@
 from collections.abc import Mapping
 from pathlib import Path
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.settings import reading_settings
+from signer_agent.context import AgentContext
 
 
 class MonitorSettings(Frozen):
@@ -18,9 +18,9 @@ class MonitorSettings(Frozen):
     token_files: Mapping[str, Path]
 
 
-def read_monitor_settings(host: AgentHost) -> MonitorSettings:
+def read_monitor_settings(context: AgentContext) -> MonitorSettings:
     """Read the ``[monitor]`` table, in which everything is optional."""
-    with reading_settings(host.settings_file, "monitor") as fields:
+    with reading_settings(context.settings_file, "monitor") as fields:
         fields.require_known("heartbeat", "interval_seconds", "token_files")
         files = fields.object("token_files") if "token_files" in fields else FieldReader({})
         has_interval = "interval_seconds" in fields
@@ -28,5 +28,5 @@ def read_monitor_settings(host: AgentHost) -> MonitorSettings:
         return MonitorSettings(
             heartbeat=fields.text("heartbeat") if "heartbeat" in fields else "",
             interval_seconds=interval,
-            token_files={name: host.directory / files.text(name) for name in files.names()},
+            token_files={name: context.directory / files.text(name) for name in files.names()},
         )

@@ -13,7 +13,6 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AgentHost, reporting
 from quorumseal.channels.notification import (
     Channel,
     DeliveryError,
@@ -27,9 +26,11 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.system.http_client import HttpRequestError, fetch
+from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen
+from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import draw_finding
 from signer_agent.monitor.check import open_monitor
 from signer_agent.monitor.findings import Finding, cannot_tell
@@ -50,13 +51,13 @@ _KINDS: Final = {
 class Watcher:
     """Checks the policy's targets at an interval, and tells the terminal and each channel what it finds."""
 
-    def __init__(self, host: AgentHost) -> None:
-        self._host, self._monitor = host, open_monitor(host, {})
-        self._settings = read_monitor_settings(host)
+    def __init__(self, context: AgentContext) -> None:
+        self._context, self._monitor = context, open_monitor(context, {})
+        self._settings = read_monitor_settings(context)
         self._channels: dict[str, Channel | None] = {"": None}
         """The channels by name. The one without a name is the terminal."""
-        with reading_settings(host.settings_file, "notifications") as fields:
-            self._channels |= read_settings(fields, host.directory).channels if fields.names() else {}
+        with reading_settings(context.settings_file, "notifications") as fields:
+            self._channels |= read_settings(fields, context.directory).channels if fields.names() else {}
         self._complete_at = datetime.now(UTC)
         self._sent: dict[tuple[str, Finding], datetime] = {}
 
@@ -64,17 +65,17 @@ class Watcher:
         """Check until ``stop`` is set. An error in one check does not prevent the next check."""
         while not stop.is_set():
             started = time.monotonic()
-            with reporting(self._host, "monitor"):
+            with reporting(self._context, "monitor"):
                 self.check_once()
             stop.wait(max(0, started + self._settings.interval_seconds - time.monotonic()))
 
     def check_once(self) -> None:
         """Run one check, announce what is due, and send the heartbeat if nothing failed."""
         findings = [cannot_tell("The check failed. See the agent's output.")]
-        with reporting(self._host, "monitor", "the check"):
-            report = self._monitor.check(self._host)
+        with reporting(self._context, "monitor", "the check"):
+            report = self._monitor.check(self._context)
             findings = [found for found in report.findings if found.severity is not Severity.FACT]
-        at, (state, history) = datetime.now(UTC), self._host.stored_log()
+        at, (state, history) = datetime.now(UTC), self._context.stored_log()
         is_complete = all(finding.severity is not Severity.UNKNOWN for finding in findings)
         self._complete_at = at if is_complete else self._complete_at
         findings += _news(state, history)
@@ -86,7 +87,7 @@ class Watcher:
             # A short outage is shown only on the terminal.
             is_brief = severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
             for name in self._channels:
-                with reporting(self._host, "monitor", f"{severity} notifications by {name}"):
+                with reporting(self._context, "monitor", f"{severity} notifications by {name}"):
                     if group and not (name and is_brief):
                         self._announce(name, group, state, at)
                     failures -= 1

@@ -196,10 +196,10 @@ def draft_checked(
     return proposal
 
 
-def propose_for_add_on(
+def propose_policy(
     options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool
 ) -> None:
-    """Propose and sign a policy change for an add-on, such as a change that lists a new release key."""
+    """Propose and sign a policy change for another command, such as a change that lists a new release key."""
     with open_agent(options) as agent:
         _propose(agent, config, edit_options, yes=yes, as_json=options.json)
 

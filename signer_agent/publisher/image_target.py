@@ -24,7 +24,6 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final, TypeAlias
 
-from quorumseal.addon_api.hooks import IMAGE_SIGNATURE_VERIFIER
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.artifacts.image_parser import INDEXES, objects_in, read_descriptor
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -41,6 +40,7 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Allowlist, FetchedManifest, Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.release_key.signatures import open_image_signatures
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, digest_text
 from quorumseal.statements.policy_settings import published_images, require_settings
 from quorumseal.system.files import read_bytes
@@ -175,10 +175,9 @@ def _open_signatures(release: VerifiedRelease, organisation: str, image: Request
     if not release.newest_policy.release_keys:
         return []
     path = _variable("QUORUMSEAL_BUNDLE").removesuffix(SUFFIX) + ".signatures/images.json"
-    verifier = IMAGE_SIGNATURE_VERIFIER.load()
     try:
         data = read_bytes(path, MAX_DOCUMENT_BYTES) if Path(path).exists() else b""
-        signed = map(FieldReader, verifier.open_image_signatures(data, organisation, release))
+        signed = map(FieldReader, open_image_signatures(data, organisation, release))
     except QuorumsealError:
         reason = "The coordinator has not provided valid signatures by the release key for this image"
         next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor".'

@@ -10,13 +10,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from coordinator.release_key.policy_updates import sign_receipt
 from quorumseal.cli.options import CommandOptions, read_rfc3339_time
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.keys.key_loader import resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
+from quorumseal.release_key.policy_receipts import sign_receipt
 from quorumseal.release_key.signing_protocol import PolicyUpdate, PolicyUpdateAnswer, SignRequest
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import quote_untrusted_name

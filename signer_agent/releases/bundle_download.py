@@ -25,7 +25,7 @@ from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
 STATUS_NAME: Final = "status.json"
-MAX_ADD_ON_SECONDS: Final = 15.0
+MAX_SIDECAR_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.2
 
 
@@ -33,7 +33,7 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
     """Download and verify the status file and, if an approved request is given, that request's bundle."""
     known = agent.state
     request = ceremony.request.digest if ceremony else None
-    published = _wait_for_add_ons(agent, request)
+    published = _wait_for_sidecars(agent, request)
     # The status file can be newer than the local log. Sync again to check that it is from the same log.
     since = agent.sync()
     try:
@@ -66,8 +66,8 @@ def try_save_status_file(agent: Agent) -> str | None:
     return None
 
 
-def _wait_for_add_ons(agent: Agent, request: str | None) -> PublishedRelease:
-    ends_at = time.monotonic() + MAX_ADD_ON_SECONDS
+def _wait_for_sidecars(agent: Agent, request: str | None) -> PublishedRelease:
+    ends_at = time.monotonic() + MAX_SIDECAR_SECONDS
     while True:
         published = agent.transport.get_published(request)
         if all(delivery.trouble for delivery in published.undelivered) or time.monotonic() > ends_at:

@@ -152,7 +152,7 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
         screen.say(Severity.FACT, f"Also downloaded {names}, for verification with other tools.")
     screen.add(f"Distribute {'all of these' if sidecars else 'both'} files together with the release files.")
     for delivery in published.undelivered:
-        cause = visible(delivery.trouble or "") or f"{delivery.add_on} is still processing {release}"
+        cause = visible(delivery.trouble or "") or f"{delivery.service} is still processing {release}"
         advice = "To get the remaining files, run this command again later, or notify the operator."
         screen.say(Severity.WARNING, f"Some files are not available yet: {cause}. {advice}")
     screen.line()

@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Final
 
-from quorumseal.addon_api.hooks import JOB_REQUESTER
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.cli.options import read_name
@@ -179,7 +178,9 @@ def _request_as_job(options: Options) -> int:
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
     files, artifacts = _collect_artifacts(options)
     check_approvable(files, None)
-    JOB_REQUESTER.load().request_as_job(
+    from signer_agent.requests.as_job import request_as_job  # Only a CI job needs the OIDC code.
+
+    request_as_job(
         options.release,
         artifacts,
         gather_evidence(options.evidence),

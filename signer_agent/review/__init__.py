@@ -4,8 +4,8 @@
 ``review`` builds a list of findings from several sources. ``ci_job`` verifies the token of a request that
 came from a CI job. ``local_artifacts`` and ``images`` compare the signer's copies of the files, and the
 images in their registries, with the hashes in the request. ``log_findings`` looks for anything unusual in
-the log. ``inspection`` passes the files and the requester's ``evidence`` to add-ons that examine their
-contents, and ``diff`` shows what changed since the previous release.
+the log. ``inspection`` passes the files and the requester's ``evidence`` to the inspector, which examines
+their contents, and ``diff`` shows what changed since the previous release.
 
 ``approval`` asks for confirmation, and then signs an approval that records exactly the findings that the
 signer saw. ``rejection`` signs a rejection, which does not require a review.

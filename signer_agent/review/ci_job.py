@@ -8,7 +8,6 @@ request. Only the token, which the CI provider signs, shows that a job made the 
 from collections.abc import Mapping
 from datetime import datetime
 
-from quorumseal.addon_api.hooks import JOB_CHECKER
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding
@@ -21,12 +20,13 @@ def review_job(
 ) -> tuple[Finding, UserFacingError | None]:
     """Return the finding to display, and an error that prevents approval unless the token is valid."""
     try:
-        if not JOB_CHECKER.is_registered:
-            raise ModuleNotFoundError(JOB_CHECKER.name)
-        return JOB_CHECKER.load().check_job(request, evidence, settings, at=at), None
+        # The JWT library is slow to import, and only a request from a CI job needs it.
+        from quorumseal.interop.job_request_checks import check_job
+
+        return check_job(request, evidence, settings, at=at), None
     except (LookupError, ImportError):
         reason = "This Quorumseal installation cannot verify a CI job's token"
-        failure = UserFacingError("job.unchecked", reason, "Install Quorumseal with its ci add-on.")
+        failure = UserFacingError("job.unchecked", reason, "Install Quorumseal with the agent extra.")
     except UserFacingError as error:
         next_step = "Reject the request and rerun the CI job. If the error persists, notify your auditor."
         failure = (

@@ -11,11 +11,12 @@ import threading
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AddOnHost, reporting
 from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.system.services import reporting
 from quorumseal.terminal.formatting import names_text
+from signer_agent.context import AgentContext
 
-_ADD_ON: Final = "approval page"
+_SERVICE: Final = "approval page"
 _HOUR: Final = 3600
 _MAX_PAGE_BYTES: Final = 1 << 20
 _MAX_SECONDS: Final = 10
@@ -23,30 +24,33 @@ _REDIRECT_HEADERS: Final = frozenset({"location", "refresh"})
 """HTTP headers that can redirect a browser to a page other than the one that was checked."""
 
 
-def serve(host: AddOnHost, stop: threading.Event) -> None:
+def serve(context: AgentContext, stop: threading.Event) -> None:
     """Check the pages until ``stop`` is set: daily after a successful check, and hourly otherwise."""
     while not stop.is_set():
         pause = _HOUR
-        with reporting(host, _ADD_ON):
-            if compare_pages(host):
+        with reporting(context, _SERVICE):
+            if compare_pages(context):
                 pause = 20 * _HOUR + secrets.randbelow(8 * _HOUR)  # The page's host must not predict this.
         stop.wait(pause)
 
 
-def compare_pages(host: AddOnHost) -> bool:
+def compare_pages(context: AgentContext) -> bool:
     """Check the approval page of each passkey in the policy, and report pages that differ or are unreachable.
 
     Returns:
         True if the policy uses at least one approval page and all pages passed the check.
     """
     people: dict[str, list[str]] = {}
-    with suppress(QuorumsealError), host.log() as (state, _):  # The agent reports an unavailable log itself.
+    with (
+        suppress(QuorumsealError),
+        context.log() as (state, _),
+    ):  # The agent reports an unavailable log itself.
         for signer in state.policy.signers:
             for page in {key.application or "" for key in signer.keys if key.is_passkey}:
                 people.setdefault(page, []).append(signer.name)
     passed = 0
     for page, names in people.items():
-        with reporting(host, _ADD_ON, names_text(names)):
+        with reporting(context, _SERVICE, names_text(names)):
             _check_page(page)
             passed += 1
     return 0 < passed == len(people)

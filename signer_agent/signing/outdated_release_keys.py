@@ -3,8 +3,8 @@
 
 from typing import Final
 
-from quorumseal.addon_api.hooks import POLICY_RECEIPT_CHECKER
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys
 from signer_agent.agent import Agent
 
 NEXT_STEP: Final = 'Ask the coordinator\'s operator to run "quorumseal doctor", which shows the cause.'
@@ -13,11 +13,9 @@ _WAIT_SECONDS: Final = 15.0
 
 def fetch_outdated_release_keys(agent: Agent) -> list[str]:
     """Return the fingerprints of release keys whose holders have not confirmed the active policy."""
-    if not agent.state.policy.release_keys or agent.is_air_gapped or not POLICY_RECEIPT_CHECKER.is_registered:
+    if not agent.state.policy.release_keys or agent.is_air_gapped:
         return []
-    keys = POLICY_RECEIPT_CHECKER.load().fetch_unconfirmed_keys(
-        agent.transport.call_add_on, agent.state, wait_seconds=_WAIT_SECONDS
-    )
+    keys = fetch_unconfirmed_keys(agent.transport.call_add_on, agent.state, wait_seconds=_WAIT_SECONDS)
     return [fingerprint(key) for key in keys]
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Agents refuse to approve requests that a malicious coordinator forges with the key for CI jobs."""
 
+import sys
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from io import StringIO
@@ -9,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from quorumseal.addon_registry import INSPECTORS
 from quorumseal.frozen import replace
 from quorumseal.interop.oidc_token import JobRequestParams
 from quorumseal.kernel.documents import Sha256, Subject
@@ -18,6 +18,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.statements.notes import TOKEN_FILE, Evidence, RequestNotes
 from quorumseal.statements.policy_settings import SourceRepository
 from quorumseal.terminal.screen import Screen
+from signer_agent.review.inspection import inspect_release
 from signer_agent.service.auto_approval import AutoApprover
 from signer_agent.signing.statements import attach
 from tests.harness.agents import open_agent_factory
@@ -105,7 +106,7 @@ def test_a_job_requests_review_shows_the_pusher_and_commit_and_all_signers_can_a
 ) -> None:
     acme.ask()
     with monkeypatch.context() as patch:
-        patch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+        patch.setattr("signer_agent.review.review.inspect_release", inspect_release)
         shown = acme.people.run("alice", "review widget@1.0").text
     assert TOKEN_FILE not in shown, "it is not among the evidence that no program read"
     assert "✓ github.com confirms: bob pushed v1.0, and the job requested these files" in shown
@@ -200,7 +201,7 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
     def fail(*_: object, **__: object) -> None:
         pytest.fail("The request was examined although its token is invalid.")
 
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+    monkeypatch.setattr("signer_agent.review.review.inspect_release", inspect_release)
     for function in (
         "images.describe_requested_images",
         "inspection.build_inspection_input",
@@ -226,7 +227,7 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
 def test_provenance_must_name_the_repository_and_commit_of_the_token(
     acme: Acme, monkeypatch: pytest.MonkeyPatch, repository: str, commit: str, mark: str
 ) -> None:
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+    monkeypatch.setattr("signer_agent.review.review.inspect_release", inspect_release)
     job = replace(acme.issuer.job("widget", "ci"), repository=repository)
     sources = (SourceRepository(product="widget", repository=ATTESTED_SOURCE),)
     acme.people.org.change(notes=replace(acme.people.org.settings, jobs=(job,), sources=sources).to_json())
@@ -265,11 +266,10 @@ def test_approval_is_refused_while_the_issuers_keys_cannot_be_fetched(
     acme.check_nobody_approves("cannot be fetched", exit_code=7)
 
 
-@pytest.mark.parametrize("parts", [{}, {"job checker": "quorumseal_addons.gone.job_request_checks"}])
-def test_approval_is_refused_if_the_token_checker_is_unavailable(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch, parts: dict[str, str]
+def test_job_request_cannot_be_approved_if_the_token_checks_cannot_be_imported(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", parts)
+    monkeypatch.setitem(sys.modules, "quorumseal.interop.job_request_checks", None)
     acme.ask()
     acme.check_nobody_approves("cannot verify a CI job's token")
 

@@ -14,7 +14,7 @@ import pytest
 
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.services import oidc_admission
-from coordinator.services.context import CoordinatorHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.oidc_admission import JobResumer
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
@@ -54,7 +54,7 @@ class Entrance:
         served.writer.run(
             lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now(), notes=settings.to_json()))
         ).result(MAX_WAIT_SECONDS)
-        self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
+        self.host = ServiceContext(served.writer, BundleWriter(served.writer, ()), Path())
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
 
     def mint(self, **changed: Any) -> bytes:

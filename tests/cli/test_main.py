@@ -11,9 +11,7 @@ from typing import IO
 
 import pytest
 
-from quorumseal.addon_registry import Command
 from quorumseal.cli.command_table import COMMANDS, GROUPS, HELP_SECTIONS
-from quorumseal.cli.main import main
 from tests.harness.consumer_dir import ConsumerDir, run
 from tests.harness.waiting import MAX_WAIT_SECONDS
 
@@ -133,14 +131,6 @@ def test_a_broken_pipe_exits_silently_with_a_failure_code(tmp_path: Path) -> Non
     os.close(reader)
     with os.fdopen(writer, "wb") as out, start(ConsumerDir(tmp_path), out) as process:
         assert (process.communicate(timeout=MAX_WAIT_SECONDS)[1], process.returncode) == (b"", 2)
-
-
-def test_a_command_whose_module_is_missing_names_the_missing_component(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    monkeypatch.setitem(COMMANDS, "sketch", Command("quorumseal_addons.drawings.sketch_command", "draw"))
-    assert main(["sketch"]) == 2
-    assert "requires the drawings add-on" in capsys.readouterr().err
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for lack of /dev/full")

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import quorumseal
 from quorumseal.kernel.trust_file import TrustFile, read_trust
-from quorumseal.verification.verify import VerificationResult
-from signer_agent.home.home import _ADD_ON_TABLES, _SETTING_KEYS, AgentHome, TargetCommands
+from quorumseal.verification.result import VerificationResult
+from signer_agent.home.home import _SERVICE_TABLES, _SETTING_KEYS, AgentHome, TargetCommands
 from tests.docs.guide import DOCS
 
 PROJECT = DOCS.parent
@@ -35,7 +35,7 @@ def first_block(text: str) -> str:
 
 def test_every_agent_setting_and_table_is_documented() -> None:
     assert first_column(section("agent-settings.md", "Settings")) == set(_SETTING_KEYS)
-    tables = {f"[{name}]" for name in ("publish.TARGET", *_ADD_ON_TABLES)}
+    tables = {f"[{name}]" for name in ("publish.TARGET", *_SERVICE_TABLES)}
     assert first_column(section("agent-settings.md", "Tables")) == {
         *tables,
         *TargetCommands.__struct_fields__,

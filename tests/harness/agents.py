@@ -154,7 +154,7 @@ class FakeTransport:
     def enroll(self, _enrollment: Envelope) -> None:
         self._count("enroll")
 
-    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
+    def call_add_on(self, service: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
         raise QuorumsealError("add_on.unknown")
 
     def close(self) -> None:

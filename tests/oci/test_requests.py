@@ -104,8 +104,8 @@ def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registr
     assert (described.trouble.code, registry.heard) == ("image.not_allowed", [])
 
 
-def test_the_child_process_distinguishes_images_with_the_same_path_on_two_registries(
-    registry: FakeRegistry,
+def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(
+    registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with small_registry() as second:
         made = small_image(platforms=["linux/amd64"])
@@ -122,8 +122,8 @@ def test_the_child_process_distinguishes_images_with_the_same_path_on_two_regist
         (f"{fake_registry.host.replace(':', '-')}/widget", made.digest)
         for fake_registry in (registry, second)
     ]
-    for modules in ((), ("no.such.module",), ("this",)):
+    for worker in ("no.such.module", "this"):
+        monkeypatch.setattr("signer_agent.inspection.image_lookup._WORKER", worker)
         assert {
-            description.trouble and description.trouble.is_unavailable
-            for description in describe(wanted, modules)
+            description.trouble and description.trouble.is_unavailable for description in describe(wanted)
         } == {True}

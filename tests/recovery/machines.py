@@ -20,6 +20,7 @@ import pytest
 from coordinator.server.coordinator import running
 from coordinator.server.settings import DataDirectory, read_settings
 from quorumseal.rpc import grpc_client
+from signer_agent.inspection.inspector_runner import InspectionResult
 from tests.harness.consumer_dir import run
 from tests.harness.process_org import CommandResult, free_address
 
@@ -88,7 +89,7 @@ def open_machines(directory: Path) -> Iterator[Machines]:
     try:
         with pytest.MonkeyPatch.context() as patch:
             # Inspecting an artifact would start a process for every review, and plays no part in recovery.
-            patch.setattr("signer_agent.review.review.INSPECTORS", ())
+            patch.setattr("signer_agent.review.review.inspect_release", lambda *_: InspectionResult())
             yield machines
     finally:
         machines.stop_coordinator()

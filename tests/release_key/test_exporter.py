@@ -15,7 +15,7 @@ import pytest
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.release_key import exporter as delivery
 from coordinator.release_key import service
-from coordinator.services.context import CoordinatorHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
@@ -43,7 +43,7 @@ class Site:
             BundleWriter(served.writer, [directory / "web"]),
             directory / "coordinator.toml",
         )
-        self.host = CoordinatorHost(served.writer, self.publisher, self.settings)
+        self.host = ServiceContext(served.writer, self.publisher, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
         create_host_state(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.release_key.policy_receipts import Receipts, fetch_unconfirmed_keys, sign_receipt
 from quorumseal.replay.policy_lookup import load_policy
 from signer_agent.release_key.signing_host import STATE_FILE_NAME, adopt_policy
 from tests.harness.documents import signer

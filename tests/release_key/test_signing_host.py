@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.addon_registry import ADD_ONS
+from quorumseal.artifacts.sidecars import SIDECAR_FILES
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, read_file, write_file
@@ -82,7 +82,9 @@ def test_a_key_that_an_older_policy_gives_to_two_products_signs_nothing(
 
 def test_agents_accept_exactly_the_files_that_a_release_key_publishes(keeper: ReleaseKeyHarness) -> None:
     files = keeper.files(keeper.org.release(artifacts=(IMAGE, subject())))
-    assert {f"signatures/{name}" for name in files} == {*ADD_ONS["release_key"].sidecar_files}
+    assert {f"signatures/{name}" for name in files} == {
+        path for path in SIDECAR_FILES if path.startswith("signatures/")
+    }
 
 
 def test_a_break_glass_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:

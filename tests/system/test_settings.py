@@ -4,14 +4,13 @@
 import re
 import threading
 from collections.abc import Callable
-from importlib import import_module
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
+from coordinator.server.services import SERVICES
 from coordinator.server.settings import in_directory, read_settings
-from quorumseal.addon_registry import COORDINATOR_TABLES
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.report_types import PolicyError
@@ -44,7 +43,7 @@ workflow = ".github/workflows/release.yml"
 def read_coordinator_file(file: Path) -> None:
     with in_directory(str(file.parent)) as directory:
         read_settings(directory)
-    require_known_tables(file, COORDINATOR_TABLES)
+    require_known_tables(file, SERVICES)
 
 
 def read_edited_policy(file: Path) -> None:
@@ -93,18 +92,18 @@ def test_an_unknown_key_is_named(tmp_path: Path, name: str, valid: str, invalid:
 
 
 @pytest.mark.parametrize(
-    ("module", "table", "key"),
+    ("service", "table", "key"),
     [
-        ("notifications.service", '[notifications]\npages = "https://a.example"', "pages"),
-        ("notifications.service", '[notifications.chat]\ntype = "slack"', "type"),
-        ("ci.oidc_admission", '[ci]\nkey = "job.key"', "key"),
-        ("timestamps.service", '[timestamps]\naddress = "https://a.example"', "address"),
+        ("notifications", '[notifications]\npages = "https://a.example"', "pages"),
+        ("notifications", '[notifications.chat]\ntype = "slack"', "type"),
+        ("ci", '[ci]\nkey = "job.key"', "key"),
+        ("timestamps", '[timestamps]\naddress = "https://a.example"', "address"),
     ],
 )
-def test_an_unknown_key_of_an_add_on_is_named(tmp_path: Path, module: str, table: str, key: str) -> None:
+def test_an_unknown_key_of_an_add_on_is_named(tmp_path: Path, service: str, table: str, key: str) -> None:
     (file := tmp_path / "coordinator.toml").write_text(table)
     with error_naming(file, key):
-        import_module(f"quorumseal_addons.{module}").serve(Mock(settings_file=file), threading.Event())
+        SERVICES[service](Mock(settings_file=file), threading.Event())
 
 
 def test_an_agent_reads_the_settings_that_it_wrote(tmp_path: Path) -> None:

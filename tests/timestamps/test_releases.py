@@ -13,9 +13,9 @@ import pytest
 import quorumseal
 import quorumseal.interop
 from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.services.context import CoordinatorHost
+from coordinator.server.services import SERVICES
+from coordinator.services.context import ServiceContext
 from coordinator.services.timestamps import TimestampAuthority, make_files
-from quorumseal.addon_api.host_interfaces import start_services
 from quorumseal.errors import UserFacingError
 from quorumseal.interop import der
 from quorumseal.interop.rfc3161 import write_request
@@ -23,6 +23,7 @@ from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.system.http_client import parse_http_url
+from quorumseal.system.services import start_services
 from tests.harness.consumer_dir import ConsumerDir
 from tests.harness.documents import ARTIFACT
 from tests.harness.grpc_org import GrpcOrg
@@ -44,8 +45,8 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
     ):
         settings.write_text(f'[timestamps]\nurl = "{url}"\nroot = "root.pem"')
         bundle_writer.start()
-        host = CoordinatorHost(served.writer, bundle_writer, settings)
-        (service,) = start_services(["coordinator.services.timestamp_service"], host, stop)
+        host = ServiceContext(served.writer, bundle_writer, settings)
+        (service,) = start_services({"timestamps": SERVICES["timestamps"]}, host, stop)
         asked = served.approve(served.submit_request())
         served.witness()
         eventually(bundle_writer.obstacles)
@@ -111,6 +112,4 @@ def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch:
     here, line = ConsumerDir(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
     monkeypatch.delattr(quorumseal.interop, "rfc3161")
     monkeypatch.setitem(sys.modules, "quorumseal.interop.rfc3161", None)
-    assert here.answer(line) == (2, "usage.install")
-    monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", {})
     assert here.answer(line) == (2, "usage.install")

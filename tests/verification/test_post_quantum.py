@@ -4,7 +4,6 @@
 import json
 import re
 from collections.abc import Callable
-from types import SimpleNamespace
 
 import pytest
 
@@ -12,7 +11,7 @@ import quorumseal
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import read_trust
 from quorumseal.release_key.platform_statement import write_statement
-from tests.harness.consumer_dir import BUNDLE, ConsumerDir, run
+from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import ARTIFACT, PolicyFixture, approval, log, revoked_keys, signer, subject
 from tests.harness.example_org import EVERY_ROLE, FIRST, ROOT, ExampleOrg
 from tests.harness.keys import key, secret
@@ -134,18 +133,6 @@ def test_a_second_signature_of_the_wrong_length_is_named(hybrid: ConsumerDir) ->
     hybrid.put(BUNDLE, re.sub(rb'("mldsa44":")[^"]{4}(?=[^"]{999})', rb"\1", hybrid.bundle, count=1))
     assert hybrid.answer() == (3, "format.malformed")
     assert "ML-DSA-44" in hybrid.verify().text
-
-
-def test_exports_refuse_a_classical_organization(
-    downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    command = "export policy kyverno widget registry.acme.example/widget --to out.yaml"
-    clock = SimpleNamespace(now=lambda _: downloads.acme.now)
-    monkeypatch.setattr("quorumseal_addons.exports.policy_command.datetime", clock)
-    downloads.put("status.json", downloads.acme.status())
-    downloads.trust(post_quantum_required=True)
-    ran = run(downloads.directory, *f"{command} --trust trust.json --status status.json --json".split())
-    assert (ran.exit, ran.json["code"]) == REFUSED
 
 
 def test_platform_signed_files_never_have_a_post_quantum_proof(hybrid: ConsumerDir) -> None:

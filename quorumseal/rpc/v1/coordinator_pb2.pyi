@@ -246,12 +246,12 @@ class CallAddOnRequest(_message.Message):
     MESSAGE_FIELD_NUMBER: _builtins.int
     MAX_WAIT_FIELD_NUMBER: _builtins.int
     add_on: _builtins.str
-    """The name of the add-on."""
+    """The name of the service."""
     message: _builtins.bytes
-    """The message, in a format that the add-on defines."""
+    """The message, in a format that the service defines."""
     @_builtins.property
     def max_wait(self) -> _duration_pb2.Duration:
-        """How long to wait for the add-on's response. The maximum is 60 seconds."""
+        """How long to wait for the service's response. The maximum is 60 seconds."""
 
     def __init__(
         self,
@@ -276,7 +276,7 @@ class CallAddOnResponse(_message.Message):
 
     MESSAGE_FIELD_NUMBER: _builtins.int
     message: _builtins.bytes
-    """The add-on's response. It is empty if the add-on did not respond in time."""
+    """The service's response. It is empty if the service did not respond in time."""
     def __init__(
         self,
         *,
@@ -499,7 +499,7 @@ class GetBundleResponse(_message.Message):
         def WhichOneof(self, oneof_group: _Never) -> None: ...
 
     @_typing.final
-    class PendingAddOnsEntry(_message.Message):
+    class PendingSidecarsEntry(_message.Message):
         DESCRIPTOR: _descriptor.Descriptor
 
         KEY_FIELD_NUMBER: _builtins.int
@@ -523,7 +523,7 @@ class GetBundleResponse(_message.Message):
     STATUS_FILE_FIELD_NUMBER: _builtins.int
     PUBLISHED_LOCATIONS_FIELD_NUMBER: _builtins.int
     SIDECAR_FILES_FIELD_NUMBER: _builtins.int
-    PENDING_ADD_ONS_FIELD_NUMBER: _builtins.int
+    PENDING_SIDECARS_FIELD_NUMBER: _builtins.int
     bundle_name: _builtins.str
     """The file name under which to save the bundle."""
     bundle: _builtins.bytes
@@ -536,13 +536,13 @@ class GetBundleResponse(_message.Message):
 
     @_builtins.property
     def sidecar_files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]:
-        """The files that add-ons generated for other verification tools, by path ("ADD_ON/NAME"). They are returned
+        """The signatures and timestamps for other verification tools, by path ("KIND/NAME"). They are returned
         only while the release is valid.
         """
 
     @_builtins.property
-    def pending_add_ons(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
-        """The add-ons that have not yet delivered their output for this release. Each value is the reason for the
+    def pending_sidecars(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """The kinds of sidecar files that are not yet published for this release. Each value is the reason for the
         delay, or is empty if the delivery is still in progress.
         """
 
@@ -554,11 +554,11 @@ class GetBundleResponse(_message.Message):
         status_file: _builtins.bytes = ...,
         published_locations: _abc.Iterable[_builtins.str] | None = ...,
         sidecar_files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
-        pending_add_ons: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        pending_sidecars: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bundle", b"bundle", "bundle_name", b"bundle_name", "pending_add_ons", b"pending_add_ons", "published_locations", b"published_locations", "sidecar_files", b"sidecar_files", "status_file", b"status_file"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bundle", b"bundle", "bundle_name", b"bundle_name", "pending_sidecars", b"pending_sidecars", "published_locations", b"published_locations", "sidecar_files", b"sidecar_files", "status_file", b"status_file"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

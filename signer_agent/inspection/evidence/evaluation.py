@@ -8,20 +8,14 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from quorumseal.addon_registry import ADD_ONS
 from quorumseal.frozen import Frozen
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.findings import read_answer, warning
-from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
+from signer_agent.inspection.inspector_runner import INSPECTED_CHECKS, InspectionInput, LocalFile
 from signer_agent.inspection.sandbox import run_sandboxed
 
 PROVENANCE: Final = "provenance"
-CHECKS: Final = frozenset(ADD_ONS["inspect"].checks)
-"""The checks that are decided by evidence. Signers confirm all other checks themselves.
-
-The name of each check is also the code of the finding that reports that it passed.
-"""
 MAX_MEMORY_BYTES: Final = 512 << 20
 _MAX_CPU_SECONDS: Final = 10
 _UNREADABLE: Final = warning("evidence-unreadable", "Reading the evidence took too much time or memory")
@@ -37,7 +31,7 @@ class EvidenceEvaluation(Frozen):
     @property
     def failed(self) -> frozenset[str]:
         """The evidence-based checks that did not pass, including those for which there is no evidence."""
-        return CHECKS - self.passed
+        return INSPECTED_CHECKS - self.passed
 
 
 def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvaluation:
@@ -47,7 +41,7 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
     cannot make that check pass.
     """
     earlier = inputs.baseline.evidence if inputs.baseline else ()
-    if not (inputs.evidence or earlier or inputs.checks & CHECKS):
+    if not (inputs.evidence or earlier or inputs.checks & INSPECTED_CHECKS):
         return EvidenceEvaluation()  # Returning early avoids the cost of importing the parsers.
     files, artifacts = _load(inputs.evidence), {file.name: _find_digests(file) for file in inputs.artifacts}
     try:
@@ -55,7 +49,7 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
     except ValueError:
         return EvidenceEvaluation(findings=(_UNREADABLE,))
     claimed = {finding.code for finding in findings if finding.mark is Severity.CLAIM}
-    passed = claimed & (CHECKS - {PROVENANCE})
+    passed = claimed & (INSPECTED_CHECKS - {PROVENANCE})
     if signed := [data for name in lists.get("signed", ()) if (data := files.get(name))]:
         from signer_agent.inspection.evidence.provenance import evaluate_provenance
 

@@ -7,8 +7,6 @@ from argparse import ArgumentParser
 from typing import Final
 
 from coordinator.release_key.long_polling import HolderFailure, HoldersMissingError
-from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
-from quorumseal.addon_api.policy_proposals import propose
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -34,6 +32,9 @@ from quorumseal.statements.policy_settings import (
     KeyShareHolders,
 )
 from quorumseal.terminal.screen import Screen
+from signer_agent.agent import add_agent_options
+from signer_agent.context import AgentContext, open_context
+from signer_agent.organization.edit_command import propose_policy
 
 MAX_WAIT_SECONDS: Final = 150.0
 """How long to wait for the holders, which leaves time to ask a colleague to start their agent."""
@@ -60,7 +61,7 @@ def add_holder_options(parser: ArgumentParser) -> None:
         help="the holders whose computers are administered by the same person",
     )
     add_yes_option(parser)
-    add_host_options(parser)
+    add_agent_options(parser)
 
 
 def create_threshold_key(options: HolderOptions, product: str) -> None:
@@ -71,18 +72,18 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
     """
     names, products = options.holders or frozenset(), frozenset({product})
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
-    with open_host(options) as host:
-        with host.log() as (state, _):
+    with open_context(options) as context:
+        with context.log() as (state, _):
             config = policy_config_of(state.root, state.policy)
             former = require_readable(state.settings).holders
         check_holder_options(names, needed, one_administrator, state.policy)
-        if host.name not in config.root:
+        if context.name not in config.root:
             reason = "Only a policy administrator can propose a release key"
             raise UserFacingError("proposal.not_yours", reason, f"Ask {all_of(config.root, 'or')}.")
         if former and (left := _products_of(former.key, state.policy) - products):
             reason = f"There can be only one threshold key, and the current key signs {all_of(left)}"
             raise UserFacingError("usage.arguments", reason, f"Use a key on a signing host for {product}.")
-        record = _request_key(host, KeyGenerationRequest(names=names, needed=needed))
+        record = _request_key(context, KeyGenerationRequest(names=names, needed=needed))
         key = Key.of(record.public_key)
         others = (replace(key, products=key.products - products) for key in config.release_keys)
         listed = (*(key for key in others if key.products), ReleaseKey(key=key, products=products))
@@ -94,7 +95,7 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
             making=DkgAttestation(dealings=record.digest, confirmations=record.confirmations),
         )
         edit_options = PolicyEditOptions(holders=holders, is_unattended=options.yes)
-        propose(options, replace(config, release_keys=listed), edit_options, yes=options.yes)
+        propose_policy(options, replace(config, release_keys=listed), edit_options, yes=options.yes)
 
 
 def check_holder_options(
@@ -118,13 +119,15 @@ def _products_of(key: str, policy: Policy) -> frozenset[str]:
     return frozenset(name for release_key in listings for name in release_key.products)
 
 
-def _request_key(host: AgentHost, request: KeyGenerationRequest) -> ThresholdKey:
+def _request_key(context: AgentContext, request: KeyGenerationRequest) -> ThresholdKey:
     """Ask the coordinator to run the DKG. Retry while holders are offline, but stop on any other failure."""
     last_reason, until = "", time.monotonic() + MAX_WAIT_SECONDS
     while True:
         faults = {}
         try:
-            if response := host.call(KEY_GENERATION_RPC, write_message(request), wait_seconds=_CALL_SECONDS):
+            if response := context.call(
+                KEY_GENERATION_RPC, write_message(request), wait_seconds=_CALL_SECONDS
+            ):
                 return read_threshold_key(response)
         except QuorumsealError as error:
             if error.code != "add_on.holders":

@@ -15,7 +15,6 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.kernel.policy import Policy
 from quorumseal.policy.key_share_holders import agents_of
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKey
@@ -56,6 +55,7 @@ from quorumseal.rpc.protobuf_conversion import read_object
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import require_readable
 from quorumseal.system.files import read_bytes, remove_file, replace_file
+from signer_agent.context import AgentContext
 
 
 class StoredShares:
@@ -110,14 +110,14 @@ class KeyShareHolder:
     Nonces exist only in this object's memory, and each pair is valid only for the next request.
     """
 
-    def __init__(self, host: AgentHost, now: Callable[[], datetime]) -> None:
-        key = host.agent_key
+    def __init__(self, context: AgentContext, now: Callable[[], datetime]) -> None:
+        key = context.agent_key
         key = key.first if isinstance(key, HybridPrivateKey) else key
         if not isinstance(key, Ed25519PrivateKey):
             raise ThresholdKeyError("a key share requires an agent key that is an Ed25519 key in a file")
-        self._host, self._now, self._key = host, now, key
-        self._storage = StoredShares(host.directory)
-        self._me = Participant(name=host.name, agent=key.public.raw)
+        self._context, self._now, self._key = context, now, key
+        self._storage = StoredShares(context.directory)
+        self._me = Participant(name=context.name, agent=key.public.raw)
         self._nonces: tuple[Nonces, datetime] | None = None
         self._load_share(self._storage.find_key())
 
@@ -136,7 +136,7 @@ class KeyShareHolder:
     def answer(self, serialized: bytes) -> HolderResponse:
         """Check an untrusted, serialized ``HolderRequest`` and respond to it, or raise an error to refuse."""
         request, nonces, self._nonces = read_object(serialized, HolderRequest), self._nonces, None
-        with self._host.log() as (state, history):
+        with self._context.log() as (state, history):
             require_readable(state.settings)
             if request.sign and self._record and nonces:
                 return HolderResponse(part=self._sign(request.sign, self._record, nonces, state, history))

@@ -10,13 +10,13 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.errors import explain_to_member
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.frost import ThresholdKeyError
 from quorumseal.release_key.threshold_protocol import HOLDER_POLL_RPC, HolderResponse, write_message
 from quorumseal.terminal.screen import Screen
+from signer_agent.context import AgentContext
 from signer_agent.release_key.threshold.holder import KeyShareHolder
 
 WAIT_SECONDS: Final = 40.0
@@ -26,7 +26,7 @@ MAX_WARNINGS: Final = 20
 """This limit prevents a malicious coordinator from flooding the terminal with warnings."""
 
 
-def serve(host: AgentHost, stop: threading.Event) -> None:
+def serve(context: AgentContext, stop: threading.Event) -> None:
     """Start polling in a daemon thread, so that an open long poll does not prevent the agent from exiting."""
     shown = set[str]()
 
@@ -35,10 +35,10 @@ def serve(host: AgentHost, stop: threading.Event) -> None:
             shown.add(text)
             Screen(sys.stderr).say(Severity.WARNING, text)
 
-    threading.Thread(target=hold, args=(host, stop, warn), name=HOLDER_POLL_RPC, daemon=True).start()
+    threading.Thread(target=hold, args=(context, stop, warn), name=HOLDER_POLL_RPC, daemon=True).start()
 
 
-def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) -> None:
+def hold(context: AgentContext, stop: threading.Event, warn: Callable[[str], None]) -> None:
     """Poll for requests and respond to them until ``stop`` is set.
 
     Every error is retried with exponential backoff, because a full disk or an outage may be temporary.
@@ -46,9 +46,9 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
     pause = MIN_PAUSE_SECONDS
     while not stop.is_set():
         try:
-            holder, response = KeyShareHolder(host, lambda: datetime.now(UTC)), None
+            holder, response = KeyShareHolder(context, lambda: datetime.now(UTC)), None
             while not stop.is_set():
-                request = host.call(
+                request = context.call(
                     HOLDER_POLL_RPC, write_message(holder.next_poll(response)), wait_seconds=WAIT_SECONDS
                 )
                 response = respond_or_refuse(holder, request, warn) if request else None

@@ -9,8 +9,6 @@ import sys
 from collections.abc import Set
 from typing import Final
 
-from quorumseal.addon_api.host_interfaces import AgentHost, open_host
-from quorumseal.addon_api.policy_proposals import propose
 from quorumseal.cli.options import home_option
 from quorumseal.cli.prompts import is_confirmed
 from quorumseal.errors import ExitCode, UserFacingError
@@ -29,6 +27,8 @@ from quorumseal.statements.notes import require_readable
 from quorumseal.statements.policy_settings import KeyShareHolders, agent_keys_of
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
+from signer_agent.context import AgentContext, open_context
+from signer_agent.organization.edit_command import propose_policy
 from signer_agent.release_key.threshold.creation import (
     HolderOptions,
     add_holder_options,
@@ -52,8 +52,8 @@ class Options(HolderOptions):
 
 
 def run(options: Options) -> int:
-    with open_host(options) as host:
-        with host.log() as (state, history):
+    with open_context(options) as context:
+        with context.log() as (state, history):
             holders = require_readable(state.settings).holders
             policies = [policy.policy for policy in all_policies(history)]
         if holders is None:
@@ -64,10 +64,10 @@ def run(options: Options) -> int:
             edit_options = PolicyEditOptions(
                 holders=_changed(holders, options, state.policy), is_unattended=options.yes
             )
-            propose(options, policy_config_of(state.root, state.policy), edit_options, yes=options.yes)
+            propose_policy(options, policy_config_of(state.root, state.policy), edit_options, yes=options.yes)
             return ExitCode.DONE
         screen = Screen(sys.stderr if options.json else sys.stdout)
-        needed = _agree(host, holders, policies, screen, yes=options.yes)
+        needed = _agree(context, holders, policies, screen, yes=options.yes)
     if options.json:
         print_json({"done": True, "handed_on": needed is None})
     elif needed is None:
@@ -90,14 +90,14 @@ def _changed(holders: KeyShareHolders, options: Options, policy: Policy) -> KeyS
 
 
 def _agree(
-    host: AgentHost, holders: KeyShareHolders, policies: list[Policy], screen: Screen, *, yes: bool
+    context: AgentContext, holders: KeyShareHolders, policies: list[Policy], screen: Screen, *, yes: bool
 ) -> int | None:
     """Ask the user to agree to the reshare, and record the agreement.
 
     Returns:
         The number of holders who must agree, or None if the key has already been reshared.
     """
-    storage, policy = StoredShares(host.directory), policies[-1]
+    storage, policy = StoredShares(context.directory), policies[-1]
     record = storage.find_key()
     if record is None or not is_in_use(record, policy):
         reason = "This computer has no share of the release key"

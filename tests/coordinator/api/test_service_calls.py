@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An add-on's service learns who sent an RPC, and a waiting RPC does not block the caller's other RPCs."""
+"""A service learns who sent an RPC, and a waiting RPC does not block the caller's other RPCs."""
 
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.api.service_calls import AddOnCall
+from coordinator.api.service_calls import ServiceCall
 from tests.harness.grpc_org import GrpcOrg, error_of
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
@@ -29,7 +29,7 @@ def test_only_members_reach_a_service_and_only_with_small_messages(served: GrpcO
 def test_a_waiting_rpc_ends_on_a_response_a_timeout_or_a_coordinator_shutdown(served: GrpcOrg) -> None:
     answers: list[Future[bytes]] = []
 
-    def wait(_: AddOnCall) -> Future[bytes]:
+    def wait(_: ServiceCall) -> Future[bytes]:
         answers.append(Future())
         return answers[-1]
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from coordinator.artifacts.service import ArtifactSettings
+from coordinator.server.services import SERVICES
 from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
-from quorumseal.addon_registry import COORDINATOR_TABLES
 from tests.harness.operator_cli import DIRECTORY, set_up
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 from tests.harness.waiting import eventually
@@ -34,9 +34,16 @@ def test_the_reference_lists_exactly_the_settings_of_the_core() -> None:
     assert documented("`[artifacts]`") == set(ArtifactSettings.__struct_fields__) - {"bucket"}
 
 
-@pytest.mark.parametrize("table", COORDINATOR_TABLES)
+@pytest.mark.parametrize("table", SERVICES)
 def test_the_reference_lists_every_setting_that_an_optional_service_accepts(table: str) -> None:
-    source = "".join(path.read_text() for path in (ROOT / "quorumseal_addons" / table).glob("*.py"))
+    readers = {
+        "ci": "coordinator/services/oidc_admission.py",
+        "dashboard": "coordinator/dashboard/settings.py",
+        "notifications": "quorumseal/channels/settings.py",
+        "release_key": "quorumseal/release_key/signing_protocol.py",
+        "timestamps": "coordinator/services/timestamps.py",
+    }
+    source = (ROOT / readers[table]).read_text()
     accepted = re.findall(r'"(\w+)"', "".join(re.findall(r"(?:require_known\(|_EMAIL_KEYS:).*", source)))
     assert documented(f"`[{table}]`")
     assert documented(f"`[{table}]`") >= set(accepted)

@@ -13,7 +13,7 @@ from typing import Any, cast
 from coordinator.dashboard.app import make_app
 from coordinator.dashboard.server import DashboardServer
 from coordinator.dashboard.settings import DashboardSettings
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from quorumseal.frozen import replace
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
@@ -53,8 +53,8 @@ PATHS = (
 )
 
 
-class FakeHost:
-    """The parts of the coordinator's add-on interface that the dashboard uses."""
+class FakeContext:
+    """The parts of the coordinator's service context that the dashboard uses."""
 
     def __init__(self, org: OrgWithFindings) -> None:
         self.org = org
@@ -103,7 +103,7 @@ class DashboardHarness:
 
 @contextmanager
 def showing(org: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]:
-    app = make_app(cast(SubscriberHost, FakeHost(org)), DashboardSettings(**settings))
+    app = make_app(cast(ServiceContext, FakeContext(org)), DashboardSettings(**settings))
     with closing(DashboardServer("127.0.0.1:0", app)) as server:
         server.start()
         yield DashboardHarness(server.port)

@@ -19,7 +19,7 @@ from coordinator.dashboard.app import HEADERS
 from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings, read_dashboard_settings
 from quorumseal.errors import QuorumsealError, UserFacingError
-from tests.coordinator.dashboard.harness import DashboardHarness, FakeHost
+from tests.coordinator.dashboard.harness import DashboardHarness, FakeContext
 from tests.harness.waiting import eventually
 
 PROXY = 'url = "https://audit.acme.example"\n'
@@ -113,7 +113,7 @@ def test_an_internal_error_is_logged_and_its_details_are_not_shown(
     def fail(_: object) -> None:
         raise error
 
-    monkeypatch.setattr(FakeHost, "log", fail)
+    monkeypatch.setattr(FakeContext, "log", fail)
     answer = month.get("/releases")
     assert (answer.status, "secret" in answer.html, "Traceback" in caplog.text) == (500, False, True)
 
@@ -172,14 +172,14 @@ def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(cost:
 def test_every_thread_that_a_flood_reaches_is_budgeted_and_pages_share_one_connection(
     month: DashboardHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    budgeted, readers, log = set[threading.Thread](), set[threading.Thread](), FakeHost.log
+    budgeted, readers, log = set[threading.Thread](), set[threading.Thread](), FakeContext.log
 
-    def read_log(host: FakeHost) -> Any:
+    def read_log(host: FakeContext) -> Any:
         readers.add(threading.current_thread())
         return log(host)
 
     monkeypatch.setattr(cpu_budget.CpuBudget, "wait", lambda _: budgeted.add(threading.current_thread()))
-    monkeypatch.setattr(FakeHost, "log", read_log)
+    monkeypatch.setattr(FakeContext, "log", read_log)
     with ThreadPoolExecutor(8) as flood:
         assert {answer.status for answer in flood.map(month.get, ["/releases"] * 16)} == {200}
     assert len(readers) == 1

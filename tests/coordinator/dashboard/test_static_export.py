@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the dashboard pages in an audit pack, and that an audit also works without this add-on."""
+"""Tests the dashboard pages in an audit pack, and that an audit also works without Jinja."""
 
 import sys
 from pathlib import Path

@@ -22,7 +22,7 @@ from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.publishing.publish_bucket import PublishBucket
 from coordinator.server.coordinator import running
 from coordinator.storage.bucket import Bucket, BucketSettings
-from quorumseal.addon_registry import SIDECAR_DIRECTORIES
+from quorumseal.artifacts.sidecars import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, download_artifact, upload_artifact
@@ -248,8 +248,8 @@ def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_wi
         eventually(lambda: publisher.has_published(released.digest))
         publisher.put_beside("signatures", "widget@1.0", {"SUMS.sig": b"signature"})
         assert bucket.list(name)
-        with ThreadPoolExecutor() as add_on, s3.frozen():
-            withdrawal = add_on.submit(publisher.put_beside, "signatures", "widget@1.0", {})
+        with ThreadPoolExecutor() as service, s3.frozen():
+            withdrawal = service.submit(publisher.put_beside, "signatures", "widget@1.0", {})
             eventually(lambda: not (tmp_path / "web" / name).exists())
             emergency = ask(org, b"new", version="2.0", action="break-glass")
             cancel(org, emergency)

@@ -16,7 +16,7 @@ from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult, Envelope
 
 from coordinator.notifications.dispatcher import ChannelDispatcher
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.channels.notification import DeliveryError, Message
 from quorumseal.channels.settings import NotificationSettings
@@ -55,7 +55,7 @@ class NotificationHarness(OrgWithFindings):
     def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
         super().__init__(**changes)
         self.inbox, self.proposed, self.has_room = FakeChannel(), list[Proposal](), True
-        self.host = FakeHost(self)
+        self.host = FakeContext(self)
         self.restart()
         if is_on:
             self.told()
@@ -64,7 +64,7 @@ class NotificationHarness(OrgWithFindings):
         settings = NotificationSettings(
             channels={"inbox": self.inbox}, dashboard="https://releases.acme.example"
         )
-        self.dispatcher = ChannelDispatcher(cast(SubscriberHost, self.host), settings, "inbox")
+        self.dispatcher = ChannelDispatcher(cast(ServiceContext, self.host), settings, "inbox")
 
     def told(self, after: timedelta = timedelta(0)) -> dict[str, str]:
         """Let time pass, and return the new subjects with their recipients."""
@@ -81,15 +81,15 @@ class NotificationHarness(OrgWithFindings):
         }
 
     def phone_link(self, request: str, name: str) -> str:
-        return passkey_link(cast(SubscriberHost, self.host), "https://approve.acme.example", request, name)
+        return passkey_link(cast(ServiceContext, self.host), "https://approve.acme.example", request, name)
 
     def message(self, name: str) -> Message:
         (found,) = (message for message in self.inbox.messages if name in message.to)
         return found
 
 
-class FakeHost:
-    """The parts of the coordinator's add-on interface that a dispatcher uses."""
+class FakeContext:
+    """The parts of the coordinator's service context that a dispatcher uses."""
 
     def __init__(self, org: NotificationHarness) -> None:
         self.org, self.is_serving = org, True

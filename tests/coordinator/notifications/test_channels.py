@@ -18,13 +18,14 @@ from cloudevents.core.bindings.http import HTTPMessage, from_http_event
 
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.services.context import CoordinatorHost
-from quorumseal.addon_api.host_interfaces import start_services
+from coordinator.server.services import SERVICES
+from coordinator.services.context import ServiceContext
 from quorumseal.channels.email_channel import EmailChannel
 from quorumseal.channels.notification import Channel, DeliveryError, Message, Notification
 from quorumseal.channels.settings import read_settings
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.system.services import start_services
 from quorumseal.system.settings import reading_settings
 from tests.coordinator.notifications.harness import mail_receiver, web_receiver
 from tests.harness.grpc_org import GrpcOrg
@@ -202,13 +203,13 @@ def test_a_mistake_is_named_without_the_secret(table: str, secret: str, said: st
 def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: str) -> None:
     stop, settings = threading.Event(), tmp_path / "coordinator.toml"
     with GrpcOrg(database_url) as served, mail_receiver() as mail:
-        host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), settings)
+        host = ServiceContext(served.writer, BundleWriter(served.writer, ()), settings)
         with web_receiver(None) as hanging:
             (tmp_path / "secret").write_text(hanging.url)
             server = f'server = "127.0.0.1:{mail.port}"\nsecurity = "plain"'
             settings.write_text(f"[notifications.chat]\n{SLACK}\n[notifications.mail]\n{MAIL}{server}")
             served.submit_request()
-            (service,) = start_services(["coordinator.notifications.service"], host, stop)
+            (service,) = start_services({"notifications": SERVICES["notifications"]}, host, stop)
             eventually(lambda: hanging.got and mail.mails)
             served.link("bob").put_proposal(served.propose("bob"))
             served.submit_request("2.0")

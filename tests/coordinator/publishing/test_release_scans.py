@@ -13,7 +13,7 @@ from coordinator.publishing import release_scans
 from coordinator.publishing.export_progress import CURSOR_KEY, DeliveryCursor
 from coordinator.publishing.release_scans import read_page, scans_since
 from coordinator.services import release_exporters
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
@@ -24,7 +24,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.replay.log_store import MemoryStore, StoredEntry
-from tests.coordinator.notifications.harness import FakeHost, NotificationHarness
+from tests.coordinator.notifications.harness import FakeContext, NotificationHarness
 from tests.harness.documents import subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key
@@ -108,13 +108,13 @@ def test_a_new_log_affects_only_the_releases_that_it_retires_unless_there_is_a_g
     assert affected(org, position) == expected
 
 
-class ExportingHost(FakeHost):
+class ExportingHost(FakeContext):
     """A host that records which releases have files, and an exporter whose signing can fail."""
 
     def __init__(self, org: NotificationHarness) -> None:
         super().__init__(org)
         self.exported, self.can_sign = set[str](), True
-        self.exporter = ReleaseExporter(cast(SubscriberHost, self), "signatures", self._make)
+        self.exporter = ReleaseExporter(cast(ServiceContext, self), "signatures", self._make)
 
     def _make(self, _: CeremonyState) -> dict[str, bytes]:
         if not self.can_sign:
@@ -168,7 +168,7 @@ def test_a_signing_outage_neither_stops_withdrawals_nor_loses_releases() -> None
     start_new_log(org, outcomes_of(org.state, org.store)[1:])
     assert host.work(passes=4) == ""
     host.can_sign = True
-    host.exporter = ReleaseExporter(cast(SubscriberHost, host), "signatures", host._make)
+    host.exporter = ReleaseExporter(cast(ServiceContext, host), "signatures", host._make)
     assert host.work(passes=15) == "12345678"
 
 

@@ -13,7 +13,7 @@ from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.coordinator import Coordinator, running
 from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.settings import port_of
-from quorumseal.addon_api.host_interfaces import AddOnHost
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import UserFacingError
 from tests.harness.documents import sign
 from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, set_up_with_log, settings
@@ -85,7 +85,7 @@ def test_a_renewed_certificate_is_served_only_once_its_key_is_also_in_place() ->
 def test_a_service_can_submit_a_statement_and_read_it_from_the_log() -> None:
     org = set_up_with_log()
     with running(settings()) as coordinator:
-        host: AddOnHost = coordinator.host
+        host: ServiceContext = coordinator.context
         coordinator.writer.clock.record_agreement()
         org.now = coordinator.writer.clock.now()
         asked = org.draft(version="2.0")

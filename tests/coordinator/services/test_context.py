@@ -1,52 +1,52 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A log subscriber can read the log and store its own data, and a failing add-on does not stop its host."""
+"""A service can read the log and store its own data, and a failing service stops no other service."""
 
-import sys
 import threading
 from pathlib import Path
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
 from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.services.context import CoordinatorHost
-from coordinator.services.log_subscribers import SubscriberHost
-from quorumseal.addon_api.host_interfaces import reporting, start_services
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import UserFacingError
+from quorumseal.system.services import reporting, start_services
 from quorumseal.system.settings import reading_settings, require_known_tables
 from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import join_thread
 
 
-def host_of(served: GrpcOrg) -> SubscriberHost:
-    return CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path("coordinator.toml"))
+def context_of(served: GrpcOrg) -> ServiceContext:
+    return ServiceContext(served.writer, BundleWriter(served.writer, ()), Path("coordinator.toml"))
 
 
 @pytest.mark.slow
 def test_a_subscriber_reads_the_log_from_a_position_and_has_its_own_stored_values(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
         served.submit_request()
-        assert [stored.position for stored in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
+        assert [stored.position for stored in context_of(served).entries(1, wait_seconds=0)] == [1, 2]
         for note in (b"first", b"second"):
-            host_of(served).put_value("mail", "bookmark", note)
-        assert host_of(served).get_value("mail", "bookmark") == b"second"
-        assert host_of(served).get_value("registry", "bookmark") is None
+            context_of(served).put_value("mail", "bookmark", note)
+        assert context_of(served).get_value("mail", "bookmark") == b"second"
+        assert context_of(served).get_value("registry", "bookmark") is None
 
 
 def test_a_missing_or_crashing_service_does_not_stop_other_services(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     stop = threading.Event()
-    monkeypatch.setitem(sys.modules, "crashing", SimpleNamespace(serve=lambda *_: 1 / 0))
-    monkeypatch.setitem(sys.modules, "honest", SimpleNamespace(serve=lambda _, stop: stop.set()))
+    services = {
+        "missing": Mock(side_effect=ModuleNotFoundError(name="library")),
+        "crashing": Mock(side_effect=ZeroDivisionError),
+        "honest": Mock(side_effect=lambda _, stop: stop.set()),
+    }
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
-        for thread in start_services(["missing", "crashing", "honest"], host_of(served), stop):
+        for thread in start_services(services, context_of(served), stop):
             join_thread(thread)
     assert stop.is_set()
     assert {record.name for record in caplog.records if record.exc_info} == {
-        "the add-on missing",
-        "the add-on crashing",
+        "the missing service",
+        "the crashing service",
     }
 
 
@@ -57,16 +57,15 @@ def test_a_logged_service_error_includes_the_command_that_fixes_it(caplog: pytes
 
 
 def test_an_invalid_setting_disables_the_service_and_is_logged_with_its_table(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     def serve(*_: object) -> None:
         with reading_settings(file, "clock") as fields:
             fields.text("url")
 
     (file := tmp_path / "coordinator.toml").write_text("[clock]\nurl = 1")
-    monkeypatch.setitem(sys.modules, "quorumseal_addons.clock.service", SimpleNamespace(serve=serve))
-    join_thread(start_services(["quorumseal_addons.clock.service"], Mock(), threading.Event())[0])
-    assert caplog.messages[0].startswith("the add-on clock: disabled until the next restart: ")
+    join_thread(start_services({"clock": serve}, Mock(), threading.Event())[0])
+    assert caplog.messages[0].startswith("the clock service: disabled until the next restart: ")
     assert "clock.url" in caplog.messages[0]
 
 

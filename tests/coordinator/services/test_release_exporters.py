@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files that an add-on publishes next to a bundle exist only while the release is valid."""
+"""The files that a service publishes next to a bundle exist only while the release is valid."""
 
 import shutil
 import threading
@@ -11,7 +11,7 @@ import pytest
 
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.publishing.export_progress import DeliveryRecord, store_delivered
-from coordinator.services.context import CoordinatorHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import FormatError, UserFacingError
@@ -31,7 +31,7 @@ class Site:
 
     def __init__(self, served: GrpcOrg, web: Path) -> None:
         self.served, self.web, self.publisher = served, web, BundleWriter(served.writer, [web])
-        self.host = CoordinatorHost(served.writer, self.publisher, Path("coordinator.toml"))
+        self.host = ServiceContext(served.writer, self.publisher, Path("coordinator.toml"))
         self.key, self.failing, self.signed = "first", set[str](), list[str]()
         self.host.expect("signatures")
 
@@ -82,7 +82,7 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     assert site.signed == []
     site.served.witness()
     assert site.host.published(first.digest).undelivered == (
-        PendingDelivery(add_on="signatures", trouble=""),
+        PendingDelivery(service="signatures", trouble=""),
     )
     site.release("2.0")
     site.work()
@@ -183,5 +183,5 @@ def test_sidecar_paths_outside_the_known_sidecar_directories_are_dropped(
     site: Site, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     asked = site.release("1.0")
-    monkeypatch.setattr("coordinator.publishing.service_store.read_add_on_files", lambda *_: {path: b""})
+    monkeypatch.setattr("coordinator.publishing.service_store.read_sidecar_files", lambda *_: {path: b""})
     assert site.served.link("dan").get_published(asked.digest).beside == ()

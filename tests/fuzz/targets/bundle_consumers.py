@@ -21,8 +21,8 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.release_key.signing_protocol import SignRequest
 from quorumseal.verification import images as verification
+from quorumseal.verification.result import VerifyOptions
 from quorumseal.verification.trust_context import load_trust_context, read_trust_file
-from quorumseal.verification.verify import VerifyOptions
 from signer_agent.release_key import signing_host
 from tests.auditor.harness import AuditHarness
 from tests.fuzz.attacker import Attacker, CompromiseLevel, honest_drafts, seal

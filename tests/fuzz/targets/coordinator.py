@@ -38,7 +38,7 @@ from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.release_key.key_manager import ThresholdKeyManager
-from coordinator.services.context import CoordinatorHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.oidc_admission import OidcAdmission
 from coordinator.services.passkey_links import link_token
 from coordinator.storage.restore_detection import remember_location
@@ -116,7 +116,7 @@ class _Site:
         self.writer._take_over()
         self.membership = Membership(self.writer)
         self.membership.refresh()
-        self.host: Any = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path())
+        self.host: Any = ServiceContext(self.writer, BundleWriter(self.writer, ()), Path())
         self.host.get_value = lambda *_: bytes(32)  # A fixed link key keeps the saved inputs valid.
         self._stored = self._database.serialize()
 
@@ -254,7 +254,7 @@ def calls() -> Iterator[bytes]:
         b'\n<e0 %b>\n{"policy_payload":"<b0>","policy_signatures":<s1>,"root_signatures":[],"inherited":[]}'
         b'\n{"proposal":"<b2>"}'
     )
-    add_on = b'%b\n{"add_on":"%b","message":"<b0>","max_wait":"1s"}'
+    service = b'%b\n{"add_on":"%b","message":"<b0>","max_wait":"1s"}'
     for method, draft in (
         (
             "SubmitStatement",
@@ -282,8 +282,8 @@ def calls() -> Iterator[bytes]:
             "Enroll",
             write_payload(enrollment("erin")) + b'\n{"enrollment":<e0 erin erin/witness erin/invitation>}',
         ),
-        ("CallAddOn", add_on % (b'{"answer":{"wrong_dealers":[]}}', b"key-shares")),
-        ("CallAddOn", add_on % (b'{"names":["alice","bob"],"needed":2}', b"new-key-shares")),
+        ("CallAddOn", service % (b'{"answer":{"wrong_dealers":[]}}', b"key-shares")),
+        ("CallAddOn", service % (b'{"names":["alice","bob"],"needed":2}', b"new-key-shares")),
     ):
         who = {"RequestReleaseForJob": b"Job widget@3.0 <token>", "GetInvitation": b"erin", "Enroll": b"erin"}
         head = b"%c%b\n" % ([*_METHODS].index(method), who.get(method, b"alice"))

@@ -121,10 +121,12 @@ def _read_log(agent: Agent) -> None:
 
 
 def _fetch(agent: Agent) -> None:
-    with patch.multiple("signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_ADD_ON_SECONDS=-1):
+    with patch.multiple(
+        "signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_SIDECAR_SECONDS=-1
+    ):
         published, status = fetch_published(agent, _ORG.ceremony_state_of(_RELEASED))
     check_honest(status.heads[-1] == _ORG.state.witness_state.head, status)
-    check_shown(*(delivery.add_on for delivery in published.undelivered))
+    check_shown(*(delivery.service for delivery in published.undelivered))
     with TemporaryDirectory() as directory:
         written = write_sidecars(directory, "widget-1.0", published.beside)
         inside = [file for directory in written for file in Path(directory).rglob("*") if file.is_file()]
@@ -225,7 +227,7 @@ def answers() -> Iterator[bytes]:
     )
     published = (
         b'{"bundle_name":"a","bundle":"<bundle>","status_file":"<status>","published_locations":["a"],'
-        b'"sidecar_files":{"signatures/SHA256SUMS":"YQ==","signatures/b/c":""},"pending_add_ons":{"images":"a"}}'
+        b'"sidecar_files":{"signatures/SHA256SUMS":"YQ==","signatures/b/c":""},"pending_sidecars":{"images":"a"}}'
     )
     deferring = b'{"attachments":["YQ=="],"deferred_digests":["%b"]}' % digest_of(b"b").encode()
     log = "ReadLog"

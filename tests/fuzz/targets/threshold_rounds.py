@@ -97,7 +97,7 @@ class _Rounds(ThresholdHarness):
         self.said.append(self._lies.get(len(self.said), message))
         return self.said[-1]
 
-    def report(self, _add_on: str, _about: str, trouble: Exception | None) -> bool:
+    def report(self, _service: str, _about: str, trouble: Exception | None) -> bool:
         if trouble:
             raise  # what ``reporting`` has caught
         return False

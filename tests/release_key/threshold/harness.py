@@ -11,9 +11,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
-from coordinator.api.service_calls import AddOnCall, CallHandler
+from coordinator.api.service_calls import CallHandler, ServiceCall
 from coordinator.release_key.key_manager import ThresholdKeyManager
-from coordinator.services.log_subscribers import SubscriberHost
+from coordinator.services.context import ServiceContext
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
@@ -32,7 +32,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
 from signer_agent.agent import Agent
-from signer_agent.context import AgentAddOnHost
+from signer_agent.context import AgentContext
 from signer_agent.release_key.threshold.holder import KeyShareHolder, StoredShares
 from signer_agent.release_key.threshold.holder_service import respond_or_refuse
 from tests.harness.agents import AgentFactory
@@ -88,7 +88,7 @@ class ThresholdHarness:
         self.papers = {KEY.id: write_message(MADE)}
         self.troubles: dict[str, str] = {}
         self.handlers: dict[str, CallHandler] = {}
-        self.keeper = ThresholdKeyManager(cast(SubscriberHost, self))
+        self.keeper = ThresholdKeyManager(cast(ServiceContext, self))
         self.name_holders(HOLDERS)
         for name in HOLDERS.split():
             self.kept(name).save_key(MADE)
@@ -114,16 +114,16 @@ class ThresholdHarness:
         ).items():
             MADE.public_key.verify(signature, message)
 
-    def host(self, name: str) -> AgentAddOnHost:
-        return AgentAddOnHost(partial(Agent, self.laptops.home(name), self.laptops.link))
+    def host(self, name: str) -> AgentContext:
+        return AgentContext(partial(Agent, self.laptops.home(name), self.laptops.link))
 
     def holder(
         self, name: str = "alice", now: Callable[[], datetime] = lambda: datetime.now(UTC)
     ) -> KeyShareHolder:
         return KeyShareHolder(self._stack.enter_context(closing(self.host(name))), now)
 
-    def call(self, name: str, add_on: str, message: bytes) -> "Future[bytes]":
-        answer = self.handlers[add_on](AddOnCall(caller=name, key=agent_key(name).public, message=message))
+    def call(self, name: str, service: str, message: bytes) -> "Future[bytes]":
+        answer = self.handlers[service](ServiceCall(caller=name, key=agent_key(name).public, message=message))
         assert isinstance(answer, Future)
         return answer
 
@@ -143,7 +143,7 @@ class ThresholdHarness:
     def _hold(
         self,
         name: str,
-        host: AgentAddOnHost,
+        host: AgentContext,
         change: Change,
         calls: list[Future[bytes]],
         stop: threading.Event,
@@ -173,17 +173,17 @@ class ThresholdHarness:
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:
         yield self.org.state, self.org.store
 
-    def answer_calls(self, add_on: str, handler: CallHandler) -> None:
-        self.handlers[add_on] = handler
+    def answer_calls(self, service: str, handler: CallHandler) -> None:
+        self.handlers[service] = handler
 
-    def get_value(self, _add_on: str, name: str) -> bytes | None:
+    def get_value(self, _service: str, name: str) -> bytes | None:
         return self.papers.get(name)
 
-    def put_value(self, _add_on: str, name: str, data: bytes | None) -> None:
+    def put_value(self, _service: str, name: str, data: bytes | None) -> None:
         self.papers.pop(name, None)
         self.papers |= {name: data} if data else {}
 
-    def report(self, _add_on: str, about: str, trouble: UserFacingError | None) -> bool:
+    def report(self, _service: str, about: str, trouble: UserFacingError | None) -> bool:
         self.troubles.pop(about, None)
         self.troubles |= {about: trouble.reason} if trouble else {}
         return False

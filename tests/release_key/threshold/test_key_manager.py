@@ -5,7 +5,7 @@ from concurrent.futures import Future
 
 import pytest
 
-from coordinator.api.service_calls import AddOnCall
+from coordinator.api.service_calls import ServiceCall
 from coordinator.release_key import key_manager, orchestration
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
@@ -69,7 +69,7 @@ def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
     asked = site.org.release()
     site.run("alice bob")
     call = write_message(site.holder("carol").next_poll(None))
-    site.handlers[HOLDER_POLL_RPC](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
+    site.handlers[HOLDER_POLL_RPC](ServiceCall(caller="carol", key=agent_key("mallory").public, message=call))
     with monkeypatch.context() as patch:
         patch.setattr(orchestration, "SIGNERS_SECONDS", 0)
         with pytest.raises(QuorumsealError, match="carol and dan: agent is not running"):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files of releases, for the tests of all add-ons."""
+"""Files of releases, for the tests of all services."""
 
 import json
 

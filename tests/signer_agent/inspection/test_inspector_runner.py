@@ -2,11 +2,12 @@
 """Inspectors add findings and checks. A failed inspector adds a critical finding and passes no check."""
 
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from quorumseal.record.severity import Severity
-from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile, inspect
+from signer_agent.inspection.inspector_runner import InspectionInput, InspectionResult, LocalFile, inspect
 from tests.harness.documents import START
 
 SAMPLE = InspectionInput(
@@ -24,6 +25,11 @@ print(json.dumps({"findings": [finding], "checks": ["scan"], "failed": []}), flu
 """
 
 
+def inspect_with(worker: str, max_seconds: float = 60) -> InspectionResult:
+    with patch("signer_agent.inspection.inspector_runner._WORKER", worker):
+        return inspect(SAMPLE, max_seconds=max_seconds)
+
+
 @pytest.fixture
 def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
@@ -32,10 +38,9 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.mark.usefixtures("modules")
-def test_a_missing_inspector_is_critical_and_the_other_inspectors_still_run() -> None:
-    found = inspect(SAMPLE, ["missing", "honest"])
+def test_findings_and_checks_of_the_inspector_are_returned() -> None:
+    found = inspect_with("honest")
     assert [(finding.mark, finding.quotes) for finding in found.findings] == [
-        (Severity.CRITICAL, ()),
         (Severity.CRITICAL, ("widget.tgz",)),
     ]
     assert found.checks == {"scan"}
@@ -52,7 +57,7 @@ def test_a_missing_inspector_is_critical_and_the_other_inspectors_still_run() ->
 )
 def test_a_failing_inspector_is_reported_and_passes_no_checks(modules: Path, ending: str) -> None:
     (modules / "failing.py").write_text(HONEST + ending)
-    found = inspect(SAMPLE, ["failing"], max_seconds=1 if "sleep" in ending else 60)
+    found = inspect_with("failing", max_seconds=1 if "sleep" in ending else 60)
     assert ([finding.code for finding in found.findings], found.checks) == (["inspector-failed"], frozenset())
 
 
@@ -61,4 +66,9 @@ def test_inspectors_are_never_imported_from_the_current_directory(
 ) -> None:
     (tmp_path / "honest.py").write_text(HONEST)
     monkeypatch.chdir(tmp_path)
-    assert inspect(SAMPLE, ["honest"]).checks == set()
+    assert inspect_with("honest").checks == set()
+
+
+def test_missing_inspector_gives_a_critical_finding() -> None:
+    (finding,) = inspect_with("missing").findings
+    assert (finding.mark, finding.quotes) == (Severity.CRITICAL, ())

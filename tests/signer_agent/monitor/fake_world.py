@@ -17,7 +17,6 @@ from typing import Any, Final, NamedTuple, cast
 
 import pytest
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.cli.main import main
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
@@ -29,6 +28,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import Target
+from signer_agent.context import AgentContext
 from signer_agent.monitor.check import Report, open_monitor
 from signer_agent.monitor.findings import Status
 from tests.harness.documents import MINUTE, subject
@@ -261,7 +261,7 @@ class World:
         patch.setenv("DOCKER_CONFIG", str(directory))
         patch.delenv("QUORUMSEAL_HOME", raising=False)
         patch.setattr("signer_agent.monitor.check.datetime", SimpleNamespace(now=lambda _: self.org.now))
-        patch.setattr("signer_agent.monitor.command.open_host", lambda _: nullcontext(self))
+        patch.setattr("signer_agent.monitor.command.open_context", lambda _: nullcontext(self))
 
     def read_all_logs(self) -> None:
         pass
@@ -316,7 +316,7 @@ class World:
     def check(self) -> Report:
         """Let a minute pass, and run a check with a new monitor, so that only the ledger carries state."""
         self.org.now += MINUTE
-        host = cast(AgentHost, self)
+        host = cast(AgentContext, self)
         return open_monitor(host, {}).check(host)
 
     def findings(self) -> list[str]:

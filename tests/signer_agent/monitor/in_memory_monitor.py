@@ -7,9 +7,9 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.frozen import replace
 from quorumseal.statements.policy_settings import Target
+from signer_agent.context import AgentContext
 from signer_agent.monitor.check import Monitor, Report
 from signer_agent.monitor.fetcher import Fetcher
 from signer_agent.monitor.ledger import Ledger
@@ -34,4 +34,4 @@ class MonitoredOrg(InMemoryOrg):
             sync_if_possible=lambda **_: None,
             read_all_logs=lambda: None,
         )
-        return self._monitor.check(cast("AgentHost", host))
+        return self._monitor.check(cast("AgentContext", host))

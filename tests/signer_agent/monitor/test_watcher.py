@@ -11,7 +11,6 @@ from typing import cast
 
 import pytest
 
-from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.channels.notification import DeliveryError, Message
 from quorumseal.channels.webhooks import WebhookChannel
 from quorumseal.errors import UserFacingError
@@ -19,6 +18,7 @@ from quorumseal.frozen import replace
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import Target
+from signer_agent.context import AgentContext
 from signer_agent.monitor import check, watcher
 from tests.harness.documents import subject
 from tests.harness.in_memory_org import SETTINGS, InMemoryOrg
@@ -62,7 +62,7 @@ class Host:
     def sync_if_possible(self, *, seconds: float) -> None:
         assert seconds > 0
 
-    def report(self, _add_on: str, about: str, error: UserFacingError | None) -> bool:
+    def report(self, _service: str, about: str, error: UserFacingError | None) -> bool:
         self.errors[about] = error.reason if error else ""
         return False
 
@@ -83,7 +83,7 @@ class Host:
 
     def restart(self, *channels: str) -> None:
         self.settings_file.write_text(self.receiver.settings(self.directory, channels or ("hook",)))
-        self.watcher = watcher.Watcher(cast("AgentHost", self))
+        self.watcher = watcher.Watcher(cast("AgentContext", self))
 
     def check(self, after: timedelta = timedelta()) -> list[str]:
         """Let time pass, run one check, and return the kinds of the requests that the receiver accepted."""

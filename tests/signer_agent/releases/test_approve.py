@@ -175,6 +175,7 @@ def test_a_waived_check_is_a_warning_and_is_not_stated(people: CliOrg) -> None:
 
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), REQUESTER_ROLES),))
+@pytest.mark.inspected
 def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -185,7 +186,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
         "print(json.dumps({'findings': [found], 'checks': ['scan'], 'failed': []}))"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("scanner",))
+    monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "scanner")
     people.org.submit_request(artifacts=(subject(), subject("other", b"other")))
     assert people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code == "review.checks"
     people.build(b"other", "other")
@@ -196,10 +197,11 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
 
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), REQUESTER_ROLES),))
+@pytest.mark.inspected
 def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
     people.org.submit_request()
     despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")

@@ -207,10 +207,11 @@ def test_the_expiry_leaves_room_for_extensions_and_a_witness(
 
 
 @COUNTS
+@pytest.mark.inspected
 def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
     people.run("alice", f"{START} --reason Faster", "yes", "I read it")
     shown = people.run("carol", "review widget@1.0").out
     assert (shown.count("Faster"), shown.count("I read it")) == (1, 1)

@@ -112,6 +112,7 @@ def test_a_persons_agent_never_approves_by_itself(tmp_path: Path) -> None:
     assert not approves(tmp_path, release, is_machine=False)
 
 
+@pytest.mark.inspected
 def test_an_inspector_that_gives_no_answer_stops_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
     assert not approves(tmp_path, release)

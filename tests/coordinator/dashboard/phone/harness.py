@@ -22,7 +22,7 @@ from coordinator.dashboard.app import make_app
 from coordinator.dashboard.server import DashboardServer
 from coordinator.dashboard.settings import DashboardSettings
 from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.services.context import CoordinatorHost
+from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_payload
@@ -115,7 +115,7 @@ class PhoneHarness(GrpcOrg):
                 first_proposal(at=now(), signers=signers, rules=rules, notes=settings)
             )
         ).result(MAX_WAIT_SECONDS)
-        self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
+        self.host = ServiceContext(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
         app = make_app(self.host, DashboardSettings(approval_page=PAGE))
         pages = self.enter_context(closing(DashboardServer("127.0.0.1:0", app)))
         pages.start()

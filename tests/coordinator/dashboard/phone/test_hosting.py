@@ -32,7 +32,7 @@ class Agent:
     def log(self) -> Iterator[Any]:
         yield self._org.state, self._org.store
 
-    def report(self, _add_on: str, _about: str, trouble: UserFacingError | None) -> bool:
+    def report(self, _service: str, _about: str, trouble: UserFacingError | None) -> bool:
         self.troubles += [trouble.reason] if trouble else []
         return False
 

@@ -46,7 +46,7 @@ def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(SETTINGS.format(pages=pages, page=phone.origin, port=port))
     team.serve()
-    eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Add-ons start after the API does.
+    eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Services start after the API does.
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
     assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
     phone.tap("Create my passkey", "Now call")

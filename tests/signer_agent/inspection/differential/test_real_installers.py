@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Differential fuzzing: whatever a real installer makes of a hostile archive was shown or refused.
 
-``scripts/test --deep -s tests/signer_agent/inspection/differential`` runs the full campaign and prints its counts.
+``scripts/test --deep -s tests/signer_agent/inspection/differential`` runs the full campaign and prints its
+counts.
 """
 
 from collections import Counter

@@ -2,7 +2,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from quorumseal.replay.ceremony_state import ceremonies_of
-from signer_agent.context import AgentAddOnHost
+from signer_agent.context import AgentContext
 from tests.harness.agents import AgentFactory
 from tests.harness.documents import sign
 from tests.harness.waiting import MAX_WAIT_SECONDS
@@ -11,9 +11,9 @@ from tests.harness.waiting import MAX_WAIT_SECONDS
 def test_what_one_thread_of_an_add_on_submits_does_not_change_what_another_is_reading(
     laptops: AgentFactory,
 ) -> None:
-    host, asked = AgentAddOnHost(lambda: laptops.open("dan")), laptops.org.draft("dan")
-    with host.log() as (state, history), ThreadPoolExecutor(1) as other:
-        other.submit(host.submit, sign(asked, "dan"), ()).result(MAX_WAIT_SECONDS)
+    context, asked = AgentContext(lambda: laptops.open("dan")), laptops.org.draft("dan")
+    with context.log() as (state, history), ThreadPoolExecutor(1) as other:
+        other.submit(lambda: context._agent.send(sign(asked, "dan"), ())).result(MAX_WAIT_SECONDS)
         assert (state.open_ceremonies, ceremonies_of(history, "widget", "1.0")) == ({}, [])
-    with host.log() as (state, _):
+    with context.log() as (state, _):
         assert [*state.open_ceremonies] == [asked.digest]
