@@ -31,8 +31,9 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rules.admission import check_admissible
+from quorumseal.rules.deadlines import commits_at, scheduled_end
 from quorumseal.rules.state_machine import MAX_STATUS_AGE, affected_by_commit
-from quorumseal.rules.termination import commits_at, find_end_reason, scheduled_end
+from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.notes import Unreadable, find_superseded, request_notes, statement_notes
 from quorumseal.terminal.times import time_text
 

@@ -11,7 +11,6 @@ from auditor.log_verification.temporary_store import AttachmentKind, AttachmentR
 from auditor.queries.rows import AuditRow, key_kinds_text, texts
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256
-from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import Finding
@@ -19,6 +18,7 @@ from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.rules.break_glass import find_ratification_time
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import Extension, Report, Unreadable, find_ticket
 from quorumseal.statements.policy_settings import settings_of
@@ -76,7 +76,7 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
         if not audit.period.has(_date_of(ceremony)):
             continue
         reports = [logged for logged in ceremony.declared if isinstance(logged.declaration, Report)]
-        ratified_at = _find_ratification(ceremony, audit)
+        ratified_at = find_ratification_time(ceremony, audit.store)
         reported_at = reports[0].at if reports else None
         if ceremony.is_committed:
             ratification = _ratification_status(ceremony, ratified_at, audit)
@@ -103,19 +103,6 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
         )
         quotes = (f"{name} reports: {text}" for name, text in written[:1] if text)
         yield replace(row, wrote=(*row.wrote, *quotes))
-
-
-def _find_ratification(ceremony: CeremonyState, audit: AuditContext) -> datetime | None:
-    """Return when a break-glass release was ratified by a regular approval of the same version and files."""
-    request, after = ceremony.request, ceremony.chain[-1].position
-    for other in (
-        ceremonies_of(audit.store, request.product, request.version) if ceremony.is_committed else ()
-    ):
-        is_full = other.is_committed and other.request.action is Action.RELEASE
-        has_same_artifacts = {*other.request.artifacts} == {*request.artifacts}
-        if is_full and other.chain[-1].position > after and has_same_artifacts:
-            return other.ended_at
-    return None
 
 
 def _ratification_status(

@@ -60,7 +60,7 @@ from quorumseal.statements.notes import (
     attachments_of,
     require_readable,
 )
-from quorumseal.system.request_deadlines import plan_times
+from quorumseal.system.business_time import plan_times
 from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
 

@@ -17,8 +17,9 @@ from quorumseal.record.key_kinds import KeyKind
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
+from quorumseal.rules.deadlines import commit_cutoff, commits_at
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
-from quorumseal.rules.termination import commit_cutoff, commits_at, find_end_reason
+from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.notes import find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
 

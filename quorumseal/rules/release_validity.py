@@ -18,6 +18,7 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.outcome_list import is_covered_by_head, is_listed
+from quorumseal.rules.break_glass import has_expired
 
 
 class Validity(StrEnum):
@@ -73,8 +74,7 @@ def validity_of(
         Validity.UNLISTED: not listed,
         Validity.REVOKED_KEY: needs_any_of(ceremony_state, void),
         Validity.UNWITNESSED: not (ceremony_state.is_witnessed or is_awaited),
-        Validity.LAPSED: ceremony.until is not None
-        and not (at < ceremony.until and count(ceremony, policy).is_approved),
+        Validity.LAPSED: has_expired(ceremony, policy, at=at),
         Validity.HELD: bool(ends),
         Validity.AWAITS_WITNESS: not ceremony_state.is_witnessed,
         Validity.PROVISIONAL: ceremony.until is not None,

@@ -11,7 +11,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.statements.calendar import Duration
 from quorumseal.statements.notes import Extension
-from quorumseal.system.request_deadlines import end_of
+from quorumseal.system.business_time import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, describe_request

@@ -21,7 +21,7 @@ from quorumseal.record.attachment_reader import MAX_TEXT_CHARS
 from quorumseal.replay.earlier_releases import has_gap_since
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.version_conflicts import QUARTER
+from quorumseal.rules.break_glass import QUARTER
 from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent

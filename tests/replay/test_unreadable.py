@@ -11,8 +11,8 @@ from quorumseal.kernel.statements import Rejection
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.log_state import read_snapshot, write_snapshot
+from quorumseal.rules.deadlines import commits_at
 from quorumseal.rules.pending_approvers import invited_approvers
-from quorumseal.rules.termination import commits_at
 from quorumseal.statements.notes import (
     DecisionNotes,
     Extension,

@@ -13,7 +13,7 @@ from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.calendar import BusinessCalendar, read_duration
 from quorumseal.statements.notes import Reminder, Report
 from quorumseal.statements.policy_settings import PolicySettings
-from quorumseal.system.request_deadlines import plan_times
+from quorumseal.system.business_time import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES

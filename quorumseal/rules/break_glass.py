@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Break-glass: an emergency release that a smaller quorum approves, and that is valid only for a short time.
+
+The policy has a separate ``break-glass`` rule, with its own quorum, veto roles, and duration. A smaller
+quorum is easier to abuse, so each stage of an emergency has a limit:
+
+1. *Request.* ``check_available`` refuses the request if the product has used up its quota for the quarter,
+   or if the report on an earlier emergency is overdue. ``version_conflicts`` refuses it if the version was
+   already released, so nobody can prolong an emergency approval by repeating it.
+2. *Approval.* The kernel counts the quorum (``quorumseal.kernel.tally``), and always requires at least two
+   people. ``check_approving_key`` refuses passkeys, because a phone does not check the files.
+3. *Veto window.* When the quorum is complete, the coordinator waits until ``find_end_of_veto_window`` before
+   it commits the release. One rejection by someone with a veto role ends the request.
+4. *Use.* The release gets an ordinary bundle, which a verifier accepts only if its user has allowed
+   break-glass releases, and only until the release ``has_expired``. A release key never signs it.
+5. *Ratification.* To keep the release valid, the regular quorum approves a regular request for the same
+   version and files (``find_ratification_time``).
+6. *Report.* Someone must sign an incident report (``reports_due``).
+   ``quorumseal.replay.extensions_and_reports`` checks who may do so. The audit lists every break-glass
+   release as an exception, even if it was ratified and reported.
+
+Verifiers enforce the quorum, the vetoes in the bundle, the ban on passkeys, and the duration themselves. The
+quota, the veto window, and the report are not part of format 1. A hostile coordinator can ignore those three
+limits, and the audit then reports a rule violation.
+"""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.errors import require
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.policy import Action, Policy
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.tally import count
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import (
+    CeremonyState,
+    ceremonies_of,
+    find_ceremonies,
+)
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.rules.pending_approvers import who_could_veto
+from quorumseal.statements.notes import Report, Unreadable, require_readable
+
+QUARTER: Final = timedelta(days=91)
+
+
+def check_available(product: str, state: LogState, history: LogHistory, *, at: datetime) -> None:
+    """Refuse a new break-glass request if the product's quota is used up or one of its reports is overdue."""
+    check_quota(product, state, history, at=at)
+    for ceremony_state, due in reports_due(product, state, history):
+        require(at < due, "break_glass.report_due", release=ceremony_state.release)
+
+
+def check_quota(product: str, state: LogState, history: LogHistory, *, at: datetime) -> None:
+    """Raise ``break_glass.quota`` if a product has used up its quota of break-glass releases per quarter."""
+    limit = require_readable(state.settings).break_glass_per_quarter
+    emergencies = history.find(index_keys.break_glass(product))
+    recent = [stored for stored in emergencies if at < stored.entry.at + QUARTER]
+    require(len(recent) < limit, "break_glass.quota", product=product, limit=limit)
+
+
+def check_approving_key(ceremony: Ceremony, key: Key) -> None:
+    """Refuse to approve a break-glass release with a passkey (specification rule C6)."""
+    require(not key.is_passkey or ceremony.request.action is not Action.BREAK_GLASS, "statement.passkey")
+
+
+def find_end_of_veto_window(
+    ceremony_state: CeremonyState, state: LogState, quorum_time: datetime
+) -> datetime | None:
+    """Return when a break-glass release may be committed, or None if the policy settings are unreadable.
+
+    There is no wait if everyone who could veto has already taken part in the request.
+    """
+    if isinstance(state.settings, Unreadable):
+        return None
+    if who_could_veto(ceremony_state.ceremony, state.blocked):
+        return quorum_time + state.settings.veto_window
+    return quorum_time
+
+
+def has_expired(ceremony: Ceremony, policy: Policy, *, at: datetime) -> bool:
+    """Return whether a break-glass release has run out of time, or lacks a quorum under the active policy."""
+    return ceremony.until is not None and not (at < ceremony.until and count(ceremony, policy).is_approved)
+
+
+def find_ratification_time(emergency: CeremonyState, history: LogHistory) -> datetime | None:
+    """Return when a break-glass release was ratified by a regular approval of the same version and files."""
+    if not emergency.is_committed:
+        return None
+    request, after = emergency.request, emergency.chain[-1].position
+    for other in ceremonies_of(history, request.product, request.version):
+        is_full = other.is_committed and other.request.action is Action.RELEASE
+        has_same_artifacts = {*other.request.artifacts} == {*request.artifacts}
+        if is_full and other.chain[-1].position > after and has_same_artifacts:
+            return other.ended_at
+    return None
+
+
+def reports_due(product: str, state: LogState, history: LogHistory) -> list[tuple[CeremonyState, datetime]]:
+    """Return each of a product's break-glass releases that has no report yet, with the report's due date."""
+    cases = find_ceremonies(history, index_keys.break_glass(product))
+    unreported = (ceremony for ceremony in cases if not ceremony.declarations(Report))
+    return [
+        (ceremony, ceremony.chain[-1].entry.at + require_readable(state.settings).report_within)
+        for ceremony in unreported
+    ]

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Timeouts: how long a request can collect approvals, and what happens when that time is over.
+
+A request has two time limits, and the requester signs both. The *deadline* is the time by which the quorum
+must approve. It comes from ``--deadline`` or from the policy, and the coordinator enforces it. The *expiry*
+is the limit to which the deadline can be extended. It is part of format 1, so witnesses and verifiers enforce
+it too. A hostile coordinator can therefore ignore a deadline, but not an expiry.
+
+1. When a request arrives, ``check_request_in_time`` requires a deadline that is in the future and no later
+   than the expiry.
+2. ``check_approval_in_time`` accepts approvals until the deadline. ``check_not_expired`` accepts rejections
+   until the expiry, because a break-glass veto window can still be open after the deadline.
+3. Before the deadline, the requester can sign an extension. Every reader of the log must arrive at the same
+   deadline, so ``quorumseal.replay.extensions_and_reports`` checks extensions, and
+   ``CeremonyState.deadline`` includes them.
+4. If the quorum approves before the deadline, the request is committed at ``commits_at``. That is
+   immediately, unless a break-glass release has to wait for vetoes (see ``break_glass``).
+5. Otherwise, ``find_timed_end`` ends the request as expired. That is final, and a new request needs new
+   approvals. A timeout never approves a request that lacks its quorum.
+
+No timer is stored. The coordinator's writer (``coordinator.writer.writer``) waits for the earliest
+``scheduled_end`` of the open requests, and then calls ``CoordinatorStateMachine.process_timers``. Because
+that time is derived from the log, a restart or a failover cannot lose it. The audit runs the same functions
+to detect a coordinator that ignored a deadline.
+"""
+
+from datetime import datetime
+
+from quorumseal.errors import require
+from quorumseal.frozen import replace
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.tally import count
+from quorumseal.replay.ceremony_state import (
+    CeremonyState,
+    EndReason,
+    release_name,
+)
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.receipts import check_deliverable_by
+from quorumseal.rules.break_glass import find_end_of_veto_window
+from quorumseal.statements.notes import Unreadable
+
+
+def check_request_in_time(ceremony: Ceremony, deadline: datetime, state: LogState, *, at: datetime) -> None:
+    """Check that a new request has time left to be approved, and that its deadline is within its limits."""
+    request, policy, release = ceremony.request, state.policy, release_name(ceremony.request)
+    require(at < policy.expires or not request.action.releases, "policy.expired", expired=policy.expires)
+    ends_at = min(deadline, commit_cutoff(ceremony))
+    require(at < ends_at, "request.expired", release=release, expired=ends_at)
+    require(deadline <= request.expires, "request.deadline", latest=request.expires)
+    check_deliverable_by(deadline, request, state.settings)
+
+
+def check_approval_in_time(ceremony_state: CeremonyState, *, at: datetime) -> None:
+    """Refuse an approval if the deadline has passed, or if a commit would no longer have any effect."""
+    closes_at = min(ceremony_state.deadline, commit_cutoff(ceremony_state.ceremony))
+    require(at < closes_at, "ceremony.expired", release=ceremony_state.release)
+
+
+def check_not_expired(ceremony_state: CeremonyState, *, at: datetime) -> None:
+    """Refuse any decision, including a rejection, after the request's signed expiry."""
+    require(at < ceremony_state.request.expires, "ceremony.expired", release=ceremony_state.release)
+
+
+def find_timed_end(ceremony_state: CeremonyState, state: LogState, *, at: datetime) -> EndReason | None:
+    """Return whether an open ceremony is committed or expires at ``at``, or None if it still has time."""
+    commit_time = commits_at(ceremony_state, state)
+    if at >= commit_cutoff(ceremony_state.ceremony):
+        return EndReason.EXPIRED
+    if at < (commit_time or ceremony_state.deadline):
+        return None
+    return EndReason.COMMITTED if commit_time else EndReason.EXPIRED
+
+
+def scheduled_end(ceremony_state: CeremonyState, state: LogState) -> datetime:
+    """Return the time at which an open ceremony will end if no further statement arrives."""
+    return min(
+        commits_at(ceremony_state, state) or ceremony_state.deadline, commit_cutoff(ceremony_state.ceremony)
+    )
+
+
+def commits_at(ceremony_state: CeremonyState, state: LogState) -> datetime | None:
+    """Return when a ceremony is due to be committed, or None if it has not reached its quorum in time.
+
+    This is the time at which the quorum was reached, plus the veto window for a break-glass release that
+    somebody could still veto.
+
+    This version never commits a request with unreadable notes, or a break-glass release whose veto window and
+    quota it cannot read. A request that this version cannot fully read stays open until its deadline, so that
+    an upgrade can finish it.
+    """
+    quorum_time = _find_quorum_time(ceremony_state, state)
+    is_unreadable = isinstance(ceremony_state.notes, Unreadable)
+    if quorum_time is None or quorum_time >= ceremony_state.deadline or is_unreadable:
+        return None
+    if ceremony_state.request.action is not Action.BREAK_GLASS:
+        return quorum_time
+    return find_end_of_veto_window(ceremony_state, state, quorum_time)
+
+
+def _find_quorum_time(ceremony_state: CeremonyState, state: LogState) -> datetime | None:
+    """Return when the approvals that still count first formed a quorum, or None if they do not form one."""
+    ceremony, quorum_time = ceremony_state.ceremony, None
+    decisions, seats = list(ceremony.decisions), count_seats(ceremony.rule.quorum if ceremony.rule else ())
+    for index in reversed(range(len(decisions))):
+        if isinstance(decisions[index].decision, Approval):
+            so_far = replace(ceremony, decisions=tuple(decisions))
+            if len(decisions) < seats or not count(so_far, ceremony.policy, state.blocked).is_approved:
+                break
+            quorum_time = ceremony_state.chain[index + 1].entry.at
+            del decisions[index]
+    return quorum_time
+
+
+def commit_cutoff(ceremony: Ceremony) -> datetime:
+    """Return the time from which committing the ceremony would have no effect.
+
+    This is the earliest of the request's expiry, the end of a break-glass release or hold, and the policy's
+    expiry. The policy's expiry applies only to releases, because an expired policy can still revoke and hold.
+    """
+    request = ceremony.request
+    policy_end = ceremony.policy.expires if request.action.releases else None
+    return min(filter(None, (request.expires, ceremony.until, policy_end)))
