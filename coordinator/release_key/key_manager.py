@@ -10,12 +10,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from coordinator.api.service_calls import ServiceCall
-from coordinator.release_key.long_polling import (
-    HolderFailure,
-    HolderPollQueue,
-    HoldersMissingError,
-    holders_error,
-)
+from coordinator.release_key.long_polling import HolderPollQueue, holders_error
 from coordinator.release_key.orchestration import ThresholdSigner, make_key, reshare_key
 from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from quorumseal.errors import QuorumsealError, require
@@ -38,7 +33,9 @@ from quorumseal.release_key.resharing import (
 from quorumseal.release_key.threshold_protocol import (
     HOLDER_POLL_RPC,
     KEY_GENERATION_RPC,
+    HolderFailure,
     HolderRequest,
+    HoldersMissingError,
     KeyGenerationRequest,
     StoredThresholdKey,
     write_message,

@@ -8,69 +8,25 @@ completes that RPC with its next request. The agent delivers its response in the
 from collections.abc import Collection, Mapping
 from concurrent.futures import Future, as_completed
 from contextlib import suppress
-from enum import StrEnum
 from threading import Condition
 from typing import Final
 
 from coordinator.api.service_calls import ServiceCall
-from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.messages.formatting import all_of
 from quorumseal.release_key.dkg import Participant
 from quorumseal.release_key.frost import read_commitment
 from quorumseal.release_key.threshold_protocol import (
+    HolderFailure,
     HolderPoll,
     HolderRequest,
     HolderResponse,
+    HoldersMissingError,
     write_message,
 )
 from quorumseal.rpc.protobuf_conversion import read_object
 
 MAX_RESPONSE_SECONDS: Final = 5.0
 """How long to wait for a response. A holder who does not respond is excluded from the next attempt."""
-
-
-class HolderFailure(StrEnum):
-    """The reason why a key share holder did not take part in signing or key generation."""
-
-    AWAY = "away"
-    SILENT = "silent"
-    REFUSED = "refused"
-    LIED = "lied"
-    ACCUSED = "accused"
-    UNDECIDED = "undecided"
-
-
-_FAILURE_TEXTS: Final = {
-    HolderFailure.AWAY: "agent is not running",
-    HolderFailure.SILENT: "agent did not respond in time",
-    HolderFailure.REFUSED: "agent refused; see its output for the reason",
-    HolderFailure.LIED: "agent sent invalid data, so investigate that computer",
-    HolderFailure.ACCUSED: "agent sent an invalid share, according to another holder",
-    HolderFailure.UNDECIDED: "no agreement to reshare yet",
-}
-
-
-class HoldersMissingError(UserFacingError):
-    """An error that lists the key share holders who did not take part, grouped by reason."""
-
-    def __init__(self, faults: Mapping[str, HolderFailure]) -> None:
-        self.by_fault = {
-            str(fault): names
-            for fault in HolderFailure
-            if (names := tuple(name for name in sorted(faults) if faults[name] is fault))
-        }
-        message = "; ".join(
-            f"{all_of(names)}: {_FAILURE_TEXTS[HolderFailure(fault)]}"
-            for fault, names in self.by_fault.items()
-        )
-        reason = "Not all required holders of the release key took part" + (
-            f" ({message})" if message else ""
-        )
-        is_undecided = HolderFailure.UNDECIDED in self.by_fault
-        command = "quorumseal release-key reshare" if is_undecided else "quorumseal agent run"
-        next_step = "Ask the key share holders to run:"
-        super().__init__("add_on.holders", reason, next_step, command=command, facts=self.by_fault)
 
 
 def holders_error(faults: Mapping[Participant, HolderFailure]) -> HoldersMissingError:

@@ -13,13 +13,7 @@ from contextlib import suppress
 from random import SystemRandom
 from typing import Final
 
-from coordinator.release_key.long_polling import (
-    HolderFailure,
-    HolderPollQueue,
-    HoldersMissingError,
-    PendingPoll,
-    holders_error,
-)
+from coordinator.release_key.long_polling import HolderPollQueue, PendingPoll, holders_error
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.keys import PublicKey
@@ -33,8 +27,10 @@ from quorumseal.release_key.dkg import (
 )
 from quorumseal.release_key.frost import SigningRound
 from quorumseal.release_key.threshold_protocol import (
+    HolderFailure,
     HolderRequest,
     HolderResponse,
+    HoldersMissingError,
     NonceCommitment,
     PartialSignRequest,
 )

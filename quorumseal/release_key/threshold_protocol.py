@@ -4,8 +4,12 @@
 The coordinator and the holders do not trust each other's messages.
 """
 
+from collections.abc import Mapping
+from enum import StrEnum
 from typing import Annotated, Final, TypeAlias
 
+from quorumseal.errors import UserFacingError
+from quorumseal.messages.formatting import all_of
 from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject, Name, hex_format
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.release_key.dkg import DkgContribution, DkgParams, ThresholdKey
@@ -93,3 +97,46 @@ class KeyGenerationRequest(JsonObject):
 def write_message(message: JsonObject) -> bytes:
     """Serialize a protocol message as canonical JSON."""
     return canonical_json(message.to_json())
+
+
+class HolderFailure(StrEnum):
+    """The reason why a key share holder did not take part in signing or key generation."""
+
+    AWAY = "away"
+    SILENT = "silent"
+    REFUSED = "refused"
+    LIED = "lied"
+    ACCUSED = "accused"
+    UNDECIDED = "undecided"
+
+
+_FAILURE_TEXTS: Final = {
+    HolderFailure.AWAY: "agent is not running",
+    HolderFailure.SILENT: "agent did not respond in time",
+    HolderFailure.REFUSED: "agent refused; see its output for the reason",
+    HolderFailure.LIED: "agent sent invalid data, so investigate that computer",
+    HolderFailure.ACCUSED: "agent sent an invalid share, according to another holder",
+    HolderFailure.UNDECIDED: "no agreement to reshare yet",
+}
+
+
+class HoldersMissingError(UserFacingError):
+    """An error that lists the key share holders who did not take part, grouped by reason."""
+
+    def __init__(self, faults: Mapping[str, HolderFailure]) -> None:
+        self.by_fault = {
+            str(fault): names
+            for fault in HolderFailure
+            if (names := tuple(name for name in sorted(faults) if faults[name] is fault))
+        }
+        message = "; ".join(
+            f"{all_of(names)}: {_FAILURE_TEXTS[HolderFailure(fault)]}"
+            for fault, names in self.by_fault.items()
+        )
+        reason = "Not all required holders of the release key took part" + (
+            f" ({message})" if message else ""
+        )
+        is_undecided = HolderFailure.UNDECIDED in self.by_fault
+        command = "quorumseal release-key reshare" if is_undecided else "quorumseal agent run"
+        next_step = "Ask the key share holders to run:"
+        super().__init__("add_on.holders", reason, next_step, command=command, facts=self.by_fault)

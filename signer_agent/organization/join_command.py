@@ -157,7 +157,7 @@ def _is_listed(agent: Agent, state: LogState) -> bool:
 
 
 def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
-    from signer_agent.service.autostart import can_start_at_login, start_at_login
+    from signer_agent.home.autostart import can_start_at_login, start_at_login
 
     if asks:
         if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():

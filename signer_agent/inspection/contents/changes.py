@@ -16,12 +16,6 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, size_text
-from signer_agent.inspection.contents.inventory import (
-    DEFAULT_DIRECTORY_MODE,
-    ArchiveFormat,
-    ContainedFile,
-    Inventory,
-)
 from signer_agent.inspection.contents.source_files import SourceFiles, compare_with_source
 from signer_agent.inspection.findings import critical, fact, warning
 from signer_agent.inspection.formats.source_code import MAX_READABLE_LINE_BYTES, is_code
@@ -31,6 +25,12 @@ from signer_agent.inspection.installers.execution_hooks import (
     ExecutionHook,
     drop_numbers,
     find_new_lines,
+)
+from signer_agent.inspection.inventory import (
+    DEFAULT_DIRECTORY_MODE,
+    ArchiveFormat,
+    ContainedFile,
+    Inventory,
 )
 
 

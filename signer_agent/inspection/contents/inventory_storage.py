@@ -18,7 +18,7 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.system.files import replace_file
-from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
 
 MAX_ENCODED_BYTES: Final = 32 << 20
 """The limit after decompression.

@@ -28,7 +28,6 @@ from quorumseal.oci.registry import Allowlist, Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding
 from quorumseal.statements.image_file_split import RequestedImage, images_in
-from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
 from signer_agent.inspection.contents.without_baseline import reassess_uncompared
@@ -37,6 +36,7 @@ from signer_agent.inspection.formats.container_image import blob_name
 from signer_agent.inspection.formats.tar_archive import BLOCK
 from signer_agent.inspection.image_lookup import UNAVAILABLE_CODES
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 
 MAX_LAYERS_BYTES: Final = 2 << 30
 """The most compressed layer data that is downloaded to inspect one platform."""

@@ -11,13 +11,13 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from quorumseal.record.finding_types import Finding
-from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
 from signer_agent.inspection.findings import NOT_ASSESSED, fact, label_finding, warning
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.installers.npm import PUBLICATION
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 
 _INDEXES: Final = ("npm:", "pypi:")
 

@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from signer_agent.inspection.contents.inventory import Inventory
+from signer_agent.inspection.inventory import Inventory
 
 _MAX_GIT_SECONDS: Final = 60
 # The repository may be malicious, so Git must not run its commands, fetch objects, or apply replace refs.

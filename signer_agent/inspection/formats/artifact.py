@@ -14,12 +14,6 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from quorumseal.platforms.libc import pread
-from signer_agent.inspection.contents.inventory import (
-    DEFAULT_DIRECTORY_MODE,
-    ArchiveFormat,
-    Inventory,
-    has_contents,
-)
 from signer_agent.inspection.formats.container_image import NotAnImageError, check_is_no_image, read_image
 from signer_agent.inspection.formats.debian_package import MAGIC as DEB_MAGIC
 from signer_agent.inspection.formats.debian_package import read_deb
@@ -48,6 +42,12 @@ from signer_agent.inspection.formats.installed_names import (
 from signer_agent.inspection.formats.source_code import is_code
 from signer_agent.inspection.formats.tar_archive import BLOCK, is_tar, read_tar
 from signer_agent.inspection.formats.zip_archive import has_zip_at_end, read_zip
+from signer_agent.inspection.inventory import (
+    DEFAULT_DIRECTORY_MODE,
+    ArchiveFormat,
+    Inventory,
+    has_contents,
+)
 
 _ZIP_SUFFIXES: Final = (".whl", ".jar", ".zip", ".war", ".ear", ".aar", ".apk", ".nupkg", ".vsix", ".egg")
 _NPM_SUFFIXES: Final = (".tgz", ".tar.gz", ".tar")

@@ -18,7 +18,6 @@ from quorumseal.artifacts import image_parser
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.artifacts.image_parser import Configuration, Descriptor, Platform
 from quorumseal.frozen import Frozen, replace
-from signer_agent.inspection.contents.inventory import ArchiveFormat
 from signer_agent.inspection.formats.decompression import (
     BoundedStream,
     UnreadableArtifactError,
@@ -34,6 +33,7 @@ from signer_agent.inspection.formats.image_layers import (
     stack_layer,
 )
 from signer_agent.inspection.formats.tar_archive import BLOCK, is_tar, read_entries
+from signer_agent.inspection.inventory import ArchiveFormat
 
 _PART_OF_IMAGE: Final = re.compile(
     r"""manifest\.json | index\.json | oci-layout | repositories | config\.json | blobs/sha256/[0-9a-f]{64}

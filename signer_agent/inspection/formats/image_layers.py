@@ -16,10 +16,10 @@ from collections.abc import Iterator, Mapping
 from posixpath import basename, dirname, join
 from typing import Final
 
-from signer_agent.inspection.contents.inventory import DEFAULT_DIRECTORY_MODE
 from signer_agent.inspection.formats.decompression import BoundedStream, UnreadableArtifactError
 from signer_agent.inspection.formats.file_collector import FileCollector
 from signer_agent.inspection.formats.tar_archive import TarEntry, add_entry, read_entries
+from signer_agent.inspection.inventory import DEFAULT_DIRECTORY_MODE
 
 _WHITEOUT: Final = ".wh."
 _OPAQUE: Final = ".wh..wh..opq"

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal.artifacts.image_parser import ARTIFACT_TYPE
-from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
 from signer_agent.inspection.installers.debian import find_system_hooks
 from signer_agent.inspection.installers.execution_hooks import ExecutionHook
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 
 _LOADS_CODE: Final = re.compile(
     r"LD_\w+|GCONV_PATH|BASH_ENV|ENV|PROMPT_COMMAND|\w*(?:_OPTIONS|OPTS?|STARTUP\w*|PROFILER\w*)"

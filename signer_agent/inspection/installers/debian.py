@@ -5,13 +5,13 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory, has_contents
 from signer_agent.inspection.installers.execution_hooks import ExecutionHook
 from signer_agent.inspection.installers.linux_system import (
     ON_REQUEST,
     WITH_EVERY_INSTALLATION,
     find_trigger,
 )
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory, has_contents
 
 _SCRIPTS: Final = ("preinst", "postinst", "prerm", "postrm", "config")
 _VALUE: Final = r"(.*(?:\n[ \t].*)*)"

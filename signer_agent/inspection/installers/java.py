@@ -5,8 +5,8 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.installers.execution_hooks import AS_PLUGIN, ExecutionHook
+from signer_agent.inspection.inventory import Inventory
 
 _AGENTS: Final = ("Premain-Class", "Agent-Class", "Launcher-Agent-Class")
 _PROCESSOR: Final = "javax.annotation.processing.Processor"

@@ -9,13 +9,13 @@ from functools import partial
 from posixpath import normpath
 from typing import Final
 
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.installers.execution_hooks import (
     AT_INSTALLATION,
     ExecutionHook,
     as_object,
     read_object,
 )
+from signer_agent.inspection.inventory import Inventory
 
 PUBLICATION: Final = "npm-package"
 """The code of the finding whose quotes are the result of ``describe_publication``."""

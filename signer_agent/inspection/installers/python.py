@@ -9,8 +9,8 @@ from functools import partial
 from io import StringIO
 from typing import Final
 
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.installers.execution_hooks import AS_PLUGIN, ExecutionHook, as_object
+from signer_agent.inspection.inventory import Inventory
 
 _INSTALLED: Final = r"(?:[^/]*\.data/(?:purelib|platlib)/|[^/]*\.data/data/.*/site-packages/)?"
 _AT_START: Final = re.compile(

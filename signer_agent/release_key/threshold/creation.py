@@ -6,7 +6,6 @@ import time
 from argparse import ArgumentParser
 from typing import Final
 
-from coordinator.release_key.long_polling import HolderFailure, HoldersMissingError
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -21,6 +20,8 @@ from quorumseal.record.severity import Severity
 from quorumseal.release_key.dkg import ThresholdKey, read_threshold_key
 from quorumseal.release_key.threshold_protocol import (
     KEY_GENERATION_RPC,
+    HolderFailure,
+    HoldersMissingError,
     KeyGenerationRequest,
     write_message,
 )

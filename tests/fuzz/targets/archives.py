@@ -23,10 +23,10 @@ from tempfile import TemporaryFile
 from typing import Final
 
 from signer_agent.inspection.contents.changes import find_changes
-from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.formats.artifact import read_artifact
 from signer_agent.inspection.formats.decompression import load_zstd
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.archives import deb, entry, image, tar, with_checksum, zipped
 

@@ -12,7 +12,6 @@ from unittest.mock import patch
 from quorumseal.record.finding_types import read_findings, write_findings
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents import sandboxed_reader
-from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from signer_agent.inspection.contents.inventory_storage import write_inventory
 from signer_agent.inspection.contents.source_files import (
     SourceDifference,
@@ -20,6 +19,7 @@ from signer_agent.inspection.contents.source_files import (
     read_source_files,
 )
 from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.test_inventory_encoding import FULL
 

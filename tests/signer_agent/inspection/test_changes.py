@@ -11,8 +11,8 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changes import find_changes
-from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from signer_agent.inspection.contents.sandboxed_reader import UNFINISHED, compare_inventories
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
 
 READABLE = "exports.pad = 1\n" * 300
 SCRIPT = "#!/bin/sh\nset -e\nadduser widget\n"

@@ -13,8 +13,8 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changes import find_changes
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.contents.sandboxed_reader import read_inventory
+from signer_agent.inspection.inventory import Inventory
 from tests.conftest import DEEP
 from tests.signer_agent.inspection.hostile_images import ATTACKS, ImageDraft, generate_image
 from tests.signer_agent.inspection.image_runtimes import (

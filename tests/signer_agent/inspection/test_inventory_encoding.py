@@ -6,12 +6,12 @@ import zlib
 import pytest
 
 from quorumseal.frozen import replace
-from signer_agent.inspection.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from signer_agent.inspection.contents.inventory_storage import (
     MAX_ENCODED_BYTES,
     read_inventory_bytes,
     write_inventory,
 )
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
 
 PLAIN = ContainedFile(size=1, digest="ab" * 32)
 FULL = Inventory(

@@ -7,11 +7,11 @@ import pytest
 
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changes import find_changes
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import Baseline
 from signer_agent.inspection.installers.npm import find_commands, find_entry_points
 from signer_agent.inspection.installers.python import find_dependencies
+from signer_agent.inspection.inventory import Inventory
 from tests.harness.documents import START
 from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.inspection.samples import local, sample

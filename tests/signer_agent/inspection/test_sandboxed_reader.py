@@ -16,9 +16,9 @@ from zlib import crc32
 import pytest
 
 from quorumseal.proofs.strict_json.values import digest_of
-from signer_agent.inspection.contents.inventory import ArchiveFormat, Inventory
 from signer_agent.inspection.formats import decompression
 from signer_agent.inspection.formats.artifact import read_artifact
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 from tests.signer_agent.inspection.archives import (
     MANIFEST,
     deb,

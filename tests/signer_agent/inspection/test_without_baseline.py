@@ -10,12 +10,12 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changes import find_changes
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
 from signer_agent.inspection.diff.worker import read_release
 from signer_agent.inspection.formats.source_code import find_abilities
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import Baseline, LocalFile
+from signer_agent.inspection.inventory import Inventory
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import START, subject
 from tests.signer_agent.inspection.archives import entry, tgz, zipped

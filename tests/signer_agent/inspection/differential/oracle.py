@@ -14,9 +14,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from signer_agent.inspection.contents.inventory import Inventory
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.inventory import Inventory
 
 ERRORS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
 """The critical findings about an archive's structure. Any other finding is no excuse for a wrong diff."""

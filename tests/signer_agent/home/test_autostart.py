@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from signer_agent.home.autostart import can_start_at_login, start_at_login, write_unit
 from signer_agent.home.home import AgentHome
-from signer_agent.service.autostart import can_start_at_login, start_at_login, write_unit
 from tests.harness.agents import code_of
 
 
