@@ -90,18 +90,18 @@ def _text_attachment_digests(replica: Replica) -> Iterator[str]:
                         yield from attachments_of(statement)
 
 
-def deliver_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
+def submit_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
     """Submit the items that an air-gapped signer wrote with ``--out``. This function is idempotent."""
     sync = agent.read_unconfirmed if _is_initial_setup(agent) else agent.sync
     sync()
-    for _ in _read_deliverable(path):
+    for _ in _read_submittable(path):
         pass  # Validate the whole file before sending anything, because a damaged part could be a rejection.
-    sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_deliverable(path)]
+    sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_submittable(path)]
     sync()
     return [_result_of(agent, item, error) for item, error in sent]
 
 
-def _read_deliverable(
+def _read_submittable(
     path: str,
 ) -> Iterator[tuple[SignedItem | CosignedCheckpoint | Proposal, list[Attachment]]]:
     """Yield each item to submit, together with the attachments that precede it in the transfer file."""

@@ -272,4 +272,4 @@ async def _abort(context: _Context, error: QuorumsealError) -> None:
             await context.abort(
                 status, message, ((ERROR_TRAILER, write_error(error, status.value[0], message)),)
             )
-    raise asyncio.CancelledError  # The error could not be delivered to the caller.
+    raise asyncio.CancelledError  # The error could not be sent to the caller.

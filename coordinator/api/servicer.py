@@ -269,7 +269,7 @@ class CoordinatorServicer:
             status_file=found.status,
             published_locations=found.places,
             sidecar_files=dict(found.beside),
-            pending_sidecars={delivery.service: delivery.trouble for delivery in found.undelivered},
+            pending_sidecars={sidecar.service: sidecar.trouble for sidecar in found.pending_sidecars},
         )
 
     async def _read_log(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:

@@ -27,9 +27,9 @@ from coordinator.publishing.release_scans import (
 from coordinator.services.context import WAIT_SECONDS, ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.channels.notification import (
-    DeliveryError,
     Message,
     Notification,
+    SendError,
     members,
     without_agent,
 )
@@ -253,11 +253,11 @@ class ChannelDispatcher:
         failure = None
         for message in (message for due in fresh for message in self._address(due, release, state, sent)):
             if not self._context.is_serving:
-                raise DeliveryError("this coordinator is now a standby")
+                raise SendError("this coordinator is now a standby")
             try:
                 self._check_published(message.notification)
-                self._channel.deliver(message, at=self._context.now())
-            except DeliveryError as error:
+                self._channel.send(message, at=self._context.now())
+            except SendError as error:
                 if error.is_down:
                     raise
                 failure = error
@@ -270,7 +270,7 @@ class ChannelDispatcher:
     def _check_published(self, notification: Notification) -> None:
         """Delay an "approved" notification until the bundle is actually in all its locations (D2)."""
         if notification.kind == APPROVED and not self._context.has_published(notification.about):
-            raise DeliveryError("the notification is delayed until the bundle is in all its locations")
+            raise SendError("the notification is delayed until the bundle is in all its locations")
 
     def _address(
         self, notification: Notification, release: str | None, state: LogState, sent: set[bytes]
@@ -303,7 +303,7 @@ class ChannelDispatcher:
 
 
 def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:
-    """Return two short hashes that record a delivery to a person: for any round, and for this round."""
+    """Return two short hashes that record a message to a person: for any round, and for this round."""
     matter = f"{name} {notification.kind} {notification.about}"
     texts = (matter, f"{matter} {notification.round}")
     ever, now = (sha256(text.encode()).digest()[:_MARK_BYTES] for text in texts)

@@ -29,15 +29,15 @@ from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState
-from quorumseal.rpc.transport import PendingDelivery, PublishedRelease
+from quorumseal.rpc.transport import PendingSidecar, PublishedRelease
 from quorumseal.rules.bundle_builder import bundle_name, changes_publication, witnessed_since
 from quorumseal.rules.release_validity import Validity, validity_of
 
 _NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 _READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
-MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
+MAX_SYNC_WAIT_SECONDS: Final = 2.0
 MAX_REPORTED_SERVICE_ERRORS: Final = 8
-_BOOKMARK_NAME: Final = ".quorumseal-delivered"
+_BOOKMARK_NAME: Final = ".quorumseal-published"
 _ENTRIES_PER_READ: Final = 500
 _IDLE_SECONDS: Final = 10.0
 _REST_FACTOR: Final = 4
@@ -138,25 +138,25 @@ class BundleWriter:
     ) -> None:
         self._writer = writer
         self._statuses, self.service_store = StatusSigner(writer), ServiceStore(writer)
-        self._deliveries = [
+        self._syncs = [
             DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
         ]
         if bucket is not None:
-            self._deliveries.append(DirectorySync(writer, self._statuses, PublishBucket(bucket)))
+            self._syncs.append(DirectorySync(writer, self._statuses, PublishBucket(bucket)))
 
     def start(self) -> None:
-        for delivery in self._deliveries:
-            self._writer.watch(delivery.wake)
-            delivery.worker.start()
+        for sync in self._syncs:
+            self._writer.watch(sync.wake)
+            sync.worker.start()
 
     def close(self) -> None:
-        for delivery in self._deliveries:
-            delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
+        for sync in self._syncs:
+            sync.worker.close(seconds=MAX_SYNC_WAIT_SECONDS)
 
     def obstacles(self) -> list[UserFacingError]:
         """Return the current errors of the publish directories and of services."""
         of_services = list(self.service_store.errors.values())[:MAX_REPORTED_SERVICE_ERRORS]
-        return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_services]
+        return [*filter(None, (sync.obstacle for sync in self._syncs)), *of_services]
 
     def put_beside(self, service: str, release: str, files: Mapping[str, bytes]) -> None:
         """Store a service's files for a release, and write them next to its bundle in every directory.
@@ -165,15 +165,15 @@ class BundleWriter:
         not contacted while it is unreachable, so that it cannot delay withdrawals from the directories.
         """
         self.service_store.put_files(service, release, files)
-        for delivery in self._deliveries:
-            if (obstacle := delivery.obstacle) and UNREACHABLE in obstacle.reason:
+        for sync in self._syncs:
+            if (obstacle := sync.obstacle) and UNREACHABLE in obstacle.reason:
                 raise UserFacingError(obstacle.code, obstacle.reason, obstacle.next_step)
-            delivery.sync_sidecar_files(release)
+            sync.sync_sidecar_files(release)
 
     def has_published(self, request: str) -> bool:
         """Return whether the bundle for this request digest is in every publish directory."""
         with suppress(QuorumsealError):
-            return len(self.get_published(request).places) == len(self._deliveries)
+            return len(self.get_published(request).places) == len(self._syncs)
         return False
 
     def get_published(self, request: str | None) -> PublishedRelease:
@@ -184,7 +184,7 @@ class BundleWriter:
         head, status = self._statuses.find_status()
         if head is None or status is None:
             raise QuorumsealError("status.missing")
-        name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[PendingDelivery, ...]()
+        name, bundle, beside, pending = "", b"", dict[str, bytes](), tuple[PendingSidecar, ...]()
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
                 ceremony = load_ceremony(transaction, request)
@@ -194,18 +194,18 @@ class BundleWriter:
                     is Validity.GOOD
                 )
             if is_valid:
-                # Check deliveries first, so that the files of every completed delivery are included.
-                undelivered = self.service_store.find_undelivered(ceremony)
+                # Check the exports first, so that the files of every completed export are included.
+                pending = self.service_store.find_pending_sidecars(ceremony)
                 beside = self.service_store.find_files(ceremony)
-        end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
-        places = (sync.find_place(head, name, bundle, until=end) for sync in self._deliveries)
+        end = time.monotonic() + MAX_SYNC_WAIT_SECONDS
+        places = (sync.find_place(head, name, bundle, until=end) for sync in self._syncs)
         return PublishedRelease(
             bundle_name=name,
             bundle=bundle,
             status=status,
             places=tuple(filter(None, places)),
             beside=tuple(beside.items()),
-            undelivered=undelivered,
+            pending_sidecars=pending,
         )
 
 
@@ -220,7 +220,7 @@ class DirectorySync:
         self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory | PublishBucket
     ) -> None:
         self._writer, self._statuses, self._directory = writer, statuses, directory
-        self.worker = Worker(f"publisher to {directory.path}", self._work)
+        self.worker = Worker(f"bundle writer for {directory.path}", self._work)
         self.obstacle: UserFacingError | None = None
         self._state: LogState | None = None
         self._reached = 0
@@ -265,7 +265,7 @@ class DirectorySync:
             return 1.0
         began = time.thread_time()
         try:
-            reached, obstacle = self._deliver(), self._statuses.omission
+            reached, obstacle = self._publish(), self._statuses.omission
         except UserFacingError as error:
             reached, obstacle = self._reached, error
         is_new = obstacle is not None and self.obstacle is None
@@ -277,7 +277,7 @@ class DirectorySync:
             raise obstacle  # The worker logs the error, so raise it only the first time.
         return _IDLE_SECONDS if obstacle is None else 1.0
 
-    def _deliver(self) -> int:
+    def _publish(self) -> int:
         # Write the status file first, because verifiers reject a new bundle with an older status file.
         head, status = self._publish_status(None)
         if head is None:

@@ -9,10 +9,10 @@ from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
 
 CURSOR_KEY: Final = "agenda"
-"""The database key under which a service's ``DeliveryCursor`` is stored."""
+"""The database key under which a service's ``ExportCursor`` is stored."""
 
 
-class DeliveryCursor(Document):
+class ExportCursor(Document):
     """The log position that an exporter has reached, and the releases that it still has to process."""
 
     TYPE = "https://quorumseal.dev/agenda/v1"
@@ -23,29 +23,29 @@ class DeliveryCursor(Document):
     """The releases that are not yet in ``due``."""
 
 
-class DeliveryRecord(Document):
+class ExportRecord(Document):
     """Records that an exporter has started to publish files for a release, and whether it has finished."""
 
-    TYPE = "https://quorumseal.dev/delivered/v1"
+    TYPE = "https://quorumseal.dev/exported/v1"
 
     request: Digest
     edition: str
     is_done: bool = False
 
 
-def find_delivered(
+def find_export(
     get_value: Callable[[str, str], bytes | None], service: str, release: str
-) -> DeliveryRecord | None:
+) -> ExportRecord | None:
     """Return a service's record for a release, or None if the service has published nothing for it."""
     stored = get_value(service, f"release {release}")
-    return None if stored is None else read_file(stored, DeliveryRecord)
+    return None if stored is None else read_file(stored, ExportRecord)
 
 
-def store_delivered(
+def store_export(
     put_value: Callable[[str, str, bytes | None], None],
     service: str,
     release: str,
-    delivered: DeliveryRecord | None,
+    record: ExportRecord | None,
 ) -> None:
-    """Store a service's record for a release, or delete the record if ``delivered`` is None."""
-    put_value(service, f"release {release}", None if delivered is None else write_file(delivered))
+    """Store a service's record for a release, or delete the record if ``record`` is None."""
+    put_value(service, f"release {release}", None if record is None else write_file(record))

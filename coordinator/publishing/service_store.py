@@ -4,14 +4,14 @@
 from collections.abc import Mapping
 from functools import partial
 
-from coordinator.publishing.export_progress import find_delivered
+from coordinator.publishing.export_progress import find_export
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.replay.ceremony_state import CeremonyState
-from quorumseal.rpc.transport import PendingDelivery
+from quorumseal.rpc.transport import PendingSidecar
 
 
 class ServiceStore:
@@ -20,7 +20,7 @@ class ServiceStore:
     def __init__(self, writer: Writer) -> None:
         self._writer = writer
         self.expected: frozenset[str] = frozenset()
-        """The names of the services that are expected to deliver files for every release."""
+        """The names of the services that are expected to publish files for every release."""
         self.errors: dict[tuple[str, str], UserFacingError] = {}
         """Current errors, keyed by service and release. An empty release stands for the whole service."""
 
@@ -45,14 +45,14 @@ class ServiceStore:
 
         self._writer.run(put).result()
 
-    def find_undelivered(self, ceremony: CeremonyState) -> tuple[PendingDelivery, ...]:
-        """Return the expected services that have not finished delivering this release, with their errors."""
+    def find_pending_sidecars(self, ceremony: CeremonyState) -> tuple[PendingSidecar, ...]:
+        """Return the expected services that have not finished exporting this release, with their errors."""
         missing, release = [], ceremony.release
         for service in sorted(self.expected):
-            delivered = find_delivered(self.get_value, service, release)
-            if not (delivered and delivered.is_done and delivered.request == ceremony.request.digest):
+            export = find_export(self.get_value, service, release)
+            if not (export and export.is_done and export.request == ceremony.request.digest):
                 error = self.errors.get((service, release)) or self.errors.get((service, ""))
-                missing.append(PendingDelivery(service=service, trouble=error.reason if error else ""))
+                missing.append(PendingSidecar(service=service, trouble=error.reason if error else ""))
         return tuple(missing)
 
     def find_files(self, ceremony: CeremonyState) -> dict[str, bytes]:
@@ -60,10 +60,10 @@ class ServiceStore:
         with self._writer.storage.reading() as transaction:
 
             def is_current(path: str) -> bool:
-                delivered = find_delivered(
+                export = find_export(
                     partial(_read_value, transaction), path.partition("/")[0], ceremony.release
                 )
-                return delivered is None or delivered.request == ceremony.request.digest
+                return export is None or export.request == ceremony.request.digest
 
             files = read_sidecar_files(transaction, ceremony.release)
             return {path: data for path, data in files.items() if is_current(path)}

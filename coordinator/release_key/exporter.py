@@ -42,7 +42,9 @@ After this period, the release is only logged and skipped, because a new key enc
 """
 
 
-def deliver(context: ServiceContext, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
+def publish_signatures(
+    context: ServiceContext, stop: threading.Event, key_manager: ThresholdKeyManager
+) -> None:
     """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
     make = partial(make_files, context, key_manager=key_manager)
     ReleaseExporter(context, DIRECTORY, make, edition=edition_of).follow(stop)

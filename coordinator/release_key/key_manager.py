@@ -182,7 +182,7 @@ class ThresholdKeyManager:
     def _sync_records(self, policy: Policy, key: str, names: Collection[str]) -> None:
         """Send the key's record to holders who lack it, and store any newer record that they return.
 
-        Exchanging the records delivers new shares to the holders, and recovers the record after a database
+        Exchanging the records carries new shares to the holders, and recovers the record after a database
         restore.
         """
         record, now = self._find_key(key), time.monotonic()

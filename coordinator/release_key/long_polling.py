@@ -2,7 +2,7 @@
 """Lets the coordinator send requests to key share holders by long polling.
 
 Agents accept no incoming connections. Instead, each running agent keeps one RPC open, and the coordinator
-completes that RPC with its next request. The agent delivers its response in the following RPC.
+completes that RPC with its next request. The agent sends its response in the following RPC.
 """
 
 from collections.abc import Collection, Mapping

@@ -26,11 +26,11 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
         while not _has_work(context):
             if stop.wait(_PAUSE_SECONDS):
                 return
-        from coordinator.release_key.exporter import deliver
+        from coordinator.release_key.exporter import publish_signatures
 
         # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
         threading.Thread(target=policy_sender.follow, args=(stop,), name="policy sender", daemon=True).start()
-        deliver(context, stop, key_manager)
+        publish_signatures(context, stop, key_manager)
 
 
 def _has_work(context: ServiceContext) -> bool:

@@ -121,7 +121,7 @@ class ServiceContext:
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
         """Return a batch of entries from position ``start``, waiting up to ``wait_seconds`` for new ones.
 
-        A standby returns no entries, so that only the active coordinator delivers anything.
+        A standby returns no entries, so that only the active coordinator sends or publishes anything.
         """
         with self._grown:
             if not self._grown.wait_for(
@@ -151,7 +151,7 @@ class ServiceContext:
         self.job_admission = admit
 
     def expect(self, service: str) -> None:
-        """Declare that a service delivers files for releases, so that ``fetch`` can report pending ones."""
+        """Declare that a service publishes files for releases, so that ``fetch`` can report pending ones."""
         with self._grown:
             self._store.expected |= {service}
 

@@ -13,10 +13,10 @@ from typing import TypeAlias
 
 from coordinator.publishing.export_progress import (
     CURSOR_KEY,
-    DeliveryCursor,
-    DeliveryRecord,
-    find_delivered,
-    store_delivered,
+    ExportCursor,
+    ExportRecord,
+    find_export,
+    store_export,
 )
 from coordinator.publishing.release_scans import (
     MAX_BACKLOG_ITEMS,
@@ -72,7 +72,7 @@ class ReleaseExporter:
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
         """Queue the releases that new log entries affect, and process the queue for about one second."""
         stored_cursor = self._context.get_value(self._service, CURSOR_KEY)
-        cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
+        cursor = ExportCursor() if stored_cursor is None else read_file(stored_cursor, ExportCursor)
         has_news = self._context.entries(cursor.position, wait_seconds=wait_seconds)
         if not self._context.is_serving:
             return
@@ -90,7 +90,7 @@ class ReleaseExporter:
         if (written := write_file(cursor)) != stored_cursor:
             self._context.put_value(self._service, CURSOR_KEY, written)
 
-    def _advance(self, cursor: DeliveryCursor) -> DeliveryCursor:
+    def _advance(self, cursor: ExportCursor) -> ExportCursor:
         # Failing releases do not count as work, so a signing outage cannot stop a scan that withdraws files.
         is_busy = len({*cursor.due} - self._retries.keys()) >= MAX_PAGE_RELEASES
         with self._context.log() as (state, history):
@@ -101,7 +101,7 @@ class ReleaseExporter:
             self._retries.pop(release, None)
         # The releases that do not fit are found again by a later scan of everything.
         scans += (Scan(),) if due[MAX_BACKLOG_ITEMS:] else ()
-        return DeliveryCursor(position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans or None)
+        return ExportCursor(position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans or None)
 
     def _attempt(self, release: str) -> bool:
         due, pause = self._retries.get(release, (0, WAIT_SECONDS))
@@ -121,7 +121,7 @@ class ReleaseExporter:
             False if the release is on hold. A hold expires without a log entry, so the release must stay in
             the queue.
         """
-        record = find_delivered(self._context.get_value, self._service, release)
+        record = find_export(self._context.get_value, self._service, release)
         with self._context.log() as (state, history):
             cases = find_ceremonies(history, index_keys.released(*release.split("@", 1)))
             conditions = {
@@ -133,14 +133,14 @@ class ReleaseExporter:
         wanted = None
         if ceremony_state:
             edition = self._edition(state, ceremony_state)
-            wanted = DeliveryRecord(request=ceremony_state.request.digest, edition=edition)
+            wanted = ExportRecord(request=ceremony_state.request.digest, edition=edition)
         if record is not None and replace(record, is_done=False) != wanted:
-            store_delivered(self._context.put_value, self._service, release, replace(record, is_done=False))
+            store_export(self._context.put_value, self._service, release, replace(record, is_done=False))
             self._context.put_beside(self._service, release, {})
-            store_delivered(self._context.put_value, self._service, release, record := None)
+            store_export(self._context.put_value, self._service, release, record := None)
         if ceremony_state is not None and wanted is not None and not (record and record.is_done):
             # Record the attempt first, so that partly published files are also withdrawn later.
-            store_delivered(self._context.put_value, self._service, release, wanted)
+            store_export(self._context.put_value, self._service, release, wanted)
             self._context.put_beside(self._service, release, self._make(ceremony_state))
-            store_delivered(self._context.put_value, self._service, release, replace(wanted, is_done=True))
+            store_export(self._context.put_value, self._service, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions

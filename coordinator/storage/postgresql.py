@@ -34,7 +34,7 @@ MAX_SILENCE_SECONDS: Final = 5
 _MUST_BE_ON: Final = ("fsync", "full_page_writes", "synchronous_commit")
 _NETWORK: Final = {
     "connect_timeout": MAX_SILENCE_SECONDS,
-    "tcp_user_timeout": 1000 * MAX_SILENCE_SECONDS,  # Drops a connection that cannot deliver a query.
+    "tcp_user_timeout": 1000 * MAX_SILENCE_SECONDS,  # Drops a connection that cannot send a query.
     "keepalives_idle": 2,  # Detects a dead server while a query is running.
     "keepalives_interval": 1,
     "keepalives_count": 3,

@@ -14,7 +14,7 @@ from email.utils import format_datetime
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.channels.notification import DeliveryError, Message
+from quorumseal.channels.notification import Message, SendError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.system.http_client import HttpClient, HttpRequestError, describe_network_error, tls_context
 
@@ -59,29 +59,25 @@ class EmailChannel(Frozen):
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [(name,) for name in names]
 
-    def deliver(self, message: Message, *, at: datetime) -> None:
+    def send(self, message: Message, *, at: datetime) -> None:
         (name,) = message.to
         mail = _write_email(message, self.sender, self.mailboxes[name], at)
         try:
             with self.client.open_socket(self.host, self.port) as connected:
-                self._send(connected, mail, self.mailboxes[name])
+                self._submit(connected, mail, self.mailboxes[name])
         except smtplib.SMTPRecipientsRefused as error:
             code = max(code for code, _ in error.recipients.values())
-            raise DeliveryError(f"the SMTP server rejected {name}'s address with code {code}") from None
+            raise SendError(f"the SMTP server rejected {name}'s address with code {code}") from None
         except smtplib.SMTPDataError as error:
-            raise DeliveryError(
-                f"the SMTP server rejected {name}'s email with code {error.smtp_code}"
-            ) from None
+            raise SendError(f"the SMTP server rejected {name}'s email with code {error.smtp_code}") from None
         except smtplib.SMTPResponseException as error:
-            raise DeliveryError(f"the SMTP server returned code {error.smtp_code}", is_down=True) from None
+            raise SendError(f"the SMTP server returned code {error.smtp_code}", is_down=True) from None
         except smtplib.SMTPException as error:  # Omit the error's message, which can quote the server.
-            raise DeliveryError(f"cannot send email ({type(error).__name__})", is_down=True) from None
+            raise SendError(f"cannot send email ({type(error).__name__})", is_down=True) from None
         except (OSError, HttpRequestError, ValueError) as error:  # Invalid base64 causes the ValueError.
-            raise DeliveryError(
-                f"cannot send email ({describe_network_error(error)})", is_down=True
-            ) from None
+            raise SendError(f"cannot send email ({describe_network_error(error)})", is_down=True) from None
 
-    def _send(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:
+    def _submit(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:
         if self.security is SmtpSecurity.TLS:
             tls = self.client.tls or tls_context(None)
             connected = tls.wrap_socket(connected, server_hostname=self.host)

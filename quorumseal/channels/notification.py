@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Defines notifications, their recipients, and the interface of the channels that deliver them.
+"""Defines notifications, their recipients, and the interface of the channels that send them.
 
 This module also schedules reminders, halfway to a deadline and shortly before it. With a business calendar,
 reminders are sent during working hours. Reminders for urgent requests ignore the calendar.
@@ -18,7 +18,7 @@ from quorumseal.statements.notes import Unreadable
 
 AUDIT: Final = "audit"
 """The name of a special recipient who is not a signer, but receives all organization-wide notifications."""
-MAX_DELIVERY_SECONDS: Final = 10.0
+MAX_SEND_SECONDS: Final = 10.0
 
 
 class Notification(Frozen, kw_only=True):
@@ -63,27 +63,27 @@ class Message(Frozen):
 
 
 class Channel(Protocol):
-    """A way to deliver messages: an SMTP server, a Slack channel, or a webhook."""
+    """A way to send messages: an SMTP server, a Slack channel, or a webhook."""
 
     @property
     def is_personal(self) -> bool:
         """Whether each message can be read only by its recipient."""
 
     def reaches(self, name: str) -> bool:
-        """Return whether this channel can deliver messages to the named person."""
+        """Return whether this channel can send messages to the named person."""
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         """Divide recipients into groups, each of which receives a single message."""
 
-    def deliver(self, message: Message, *, at: datetime) -> None:
-        """Send a message and wait until the receiver accepts it. Raises ``DeliveryError`` on failure."""
+    def send(self, message: Message, *, at: datetime) -> None:
+        """Send a message and wait until the receiver accepts it. Raises ``SendError`` on failure."""
 
 
-class DeliveryError(UserFacingError):
-    """A message was not delivered. The reason never quotes the receiver, which could echo a secret."""
+class SendError(UserFacingError):
+    """A message was not sent. The reason never quotes the receiver, which could echo a secret."""
 
     def __init__(self, reason: str, *, is_down: bool = False) -> None:
-        next_step = "Delivery is retried for a week. Check the receiver and the [notifications] settings."
+        next_step = "Sending is retried for a week. Check the receiver and the [notifications] settings."
         super().__init__("notification.not_taken", reason, next_step)
         self.is_down = is_down
         """Whether the whole channel is unavailable, so that messages to other people would also fail."""

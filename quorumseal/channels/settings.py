@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import quote
 
 from quorumseal.channels.email_channel import ADDRESS, EmailChannel, SmtpSecurity
-from quorumseal.channels.notification import MAX_DELIVERY_SECONDS, Channel
+from quorumseal.channels.notification import MAX_SEND_SECONDS, Channel
 from quorumseal.channels.webhooks import SlackChannel, WebhookChannel, find_secrets
 from quorumseal.errors import FormatError
 from quorumseal.frozen import Frozen
@@ -66,7 +66,7 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
         tls = tls_context(directory / fields.text("authorities")) if "authorities" in fields else None
     except OSError:  # Omit the error's message, which can quote the file's contents.
         raise fields.invalid_field("authorities", "a file that contains CA certificates") from None
-    client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls)
+    client = HttpClient(seconds=MAX_SEND_SECONDS, tls=tls)
     if kind is ChannelKind.MAIL:
         return _read_mail(fields, directory, client)
     only = frozenset(fields.texts("to")) if "to" in fields else None

@@ -13,7 +13,7 @@ from datetime import datetime
 from html import escape
 from typing import Final
 
-from quorumseal.channels.notification import DeliveryError, Message
+from quorumseal.channels.notification import Message, SendError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.strict_json.values import format_timestamp, truncate_to_milliseconds
@@ -48,7 +48,7 @@ class SlackChannel(_Hook):
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [tuple(names)] if names else []
 
-    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002 - Slack adds the timestamp
+    def send(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002 - Slack adds the timestamp
         text = f"{message.subject}\nFor {names_text(message.to)}: {message.notification.paragraphs[0]}"
         marked = [f"<{_escape(message.link)}>"] if message.link else []
         marked += [f"`{_escape(message.command)}`"] if message.command else []
@@ -69,7 +69,7 @@ class WebhookChannel(_Hook):
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [(name,) for name in names]
 
-    def deliver(self, message: Message, *, at: datetime) -> None:
+    def send(self, message: Message, *, at: datetime) -> None:
         body, timestamp = _write_event(message), str(int(at.timestamp()))
         signed = f"{message.id}.{timestamp}.".encode() + body
         macs = (hmac.digest(secret, signed, "sha256") for secret in self.secrets)
@@ -127,6 +127,6 @@ def _post(client: HttpClient, url: HttpUrl, body: bytes, headers: Mapping[str, s
     try:
         status = client.call("POST", url, {"User-Agent": "quorumseal", **headers}, body).status
     except HttpRequestError as error:
-        raise DeliveryError(f"{url.host} did not respond ({error})", is_down=True) from None
+        raise SendError(f"{url.host} did not respond ({error})", is_down=True) from None
     if status // 100 != 2:
-        raise DeliveryError(f"{url.host} returned HTTP status {status}", is_down=status == _TOO_MANY_REQUESTS)
+        raise SendError(f"{url.host} returned HTTP status {status}", is_down=status == _TOO_MANY_REQUESTS)

@@ -78,7 +78,7 @@ class HolderResponse(JsonObject):
 
 
 class HolderPoll(JsonObject):
-    """An agent's long poll, which delivers the response to the previous request and waits for the next."""
+    """An agent's long poll, which carries the response to the previous request and waits for the next."""
 
     answer: HolderResponse | None = None
     shares: Digest | None = None

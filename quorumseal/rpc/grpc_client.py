@@ -39,8 +39,8 @@ from quorumseal.rpc.transport import (
     ArtifactChunk,
     CoordinatorTimeBudget,
     LogPage,
-    PendingDelivery,
     PendingPolicyChanges,
+    PendingSidecar,
     PublishedRelease,
 )
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
@@ -155,8 +155,8 @@ class GrpcTransport:
                 beside=tuple(
                     sorted(file for file in answer.sidecar_files.items() if file[0] in SIDECAR_FILES)
                 ),
-                undelivered=tuple(
-                    PendingDelivery(service=check_name(name), trouble=answer.pending_sidecars[name])
+                pending_sidecars=tuple(
+                    PendingSidecar(service=check_name(name), trouble=answer.pending_sidecars[name])
                     for name in at_most(MAX_PLACES, sorted(answer.pending_sidecars))
                 ),
             )

@@ -77,12 +77,12 @@ class PendingPolicyChanges(Frozen):
     """The names of the people who have been invited but have not enrolled yet."""
 
 
-class PendingDelivery(Frozen):
-    """Output that a service has not yet delivered for a release."""
+class PendingSidecar(Frozen):
+    """Output that a service has not yet published for a release."""
 
     service: str
     trouble: str
-    """The reason for the delay, or an empty string if the delivery is still in progress."""
+    """The reason for the delay, or an empty string if the work is still in progress."""
 
 
 class PublishedRelease(Frozen):
@@ -95,7 +95,7 @@ class PublishedRelease(Frozen):
     """The locations where the coordinator has published the files."""
     beside: tuple[tuple[str, bytes], ...] = ()
     """The path (``KIND/NAME``) and content of each sidecar file, if the release is valid."""
-    undelivered: tuple[PendingDelivery, ...] = ()
+    pending_sidecars: tuple[PendingSidecar, ...] = ()
 
 
 class ArtifactChunk(Frozen):

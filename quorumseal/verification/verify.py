@@ -44,7 +44,7 @@ def verify(
 
     Args:
         paths: The files to verify, or a directory that contains the whole release.
-        trust: The publisher's trust file.
+        trust: The vendor's trust file.
         bundle: The release's bundle. By default, it is searched for next to the first path.
         status: A status file, which lists revocations. By default, it is downloaded from the trust file's
             ``status_url``. If there is no such URL, ``status.json`` next to the first path is used.

@@ -208,7 +208,7 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
     for name in ("bob", "carol"):
         team.run(name, f"approve widget@{version} {file} {accept_warnings} --yes")
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
-    wait_until("all is delivered", lambda: not team.run("alice", fetch).json["undelivered"])
+    wait_until("all files are published", lambda: not team.run("alice", fetch).json["pending_sidecars"])
     shutil.copy(team.computer("consumer") / "trust.json", offer.directory)
     _run_target(offer, version)
     return offer

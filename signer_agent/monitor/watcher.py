@@ -15,9 +15,9 @@ from typing import Final
 
 from quorumseal.channels.notification import (
     Channel,
-    DeliveryError,
     Message,
     Notification,
+    SendError,
     everybody,
 )
 from quorumseal.channels.settings import read_settings
@@ -129,9 +129,7 @@ def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
             yield Finding(Severity.FACT, text, key=outcome.commit)
 
 
-def _send(
-    channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime
-) -> list[DeliveryError]:
+def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime) -> list[SendError]:
     """Send one message about all the findings, so that a flood of items is not a flood of messages.
 
     Returns:
@@ -158,11 +156,11 @@ def _send(
         )
         try:
             channel.deliver(message, at=at)
-        except DeliveryError as error:  # One rejected address must not keep the message from the others.
+        except SendError as error:  # One rejected address must not keep the message from the others.
             failures.append(error)
             if error.is_down:
                 raise
     # A message that reached somebody is not sent again, because the others would then get it every minute.
     if len(failures) == len(groups):
-        raise failures[0] if failures else DeliveryError("the channel reaches no member and not audit")
+        raise failures[0] if failures else SendError("the channel reaches no member and not audit")
     return failures

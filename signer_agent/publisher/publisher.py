@@ -86,7 +86,7 @@ class _Worker:
         if self._thread.is_alive():
             return True
         # The order matters. Once the outbox has no receipt, the refreshed replica has all of the receipts.
-        unlogged = (item.statement for item in agent.outbox.undelivered())
+        unlogged = (item.statement for item in agent.outbox.unlogged())
         if any(isinstance(receipt, Receipt) and receipt.target == target.name for receipt in unlogged):
             return True
         agent.refresh()

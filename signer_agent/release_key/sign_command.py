@@ -34,7 +34,7 @@ and is still valid. This command does not need network access.
 
 The coordinator runs this command with a bundle and a status file on standard
 input. Both are verified against the root of trust that is pinned in DIR. The
-coordinator also uses this command to deliver each new policy.
+coordinator also uses this command to send each new policy.
 
 With --script, your script adds a platform signature to each approved file or
 image, for example with jsign or rpmsign. In this mode, the caller cannot

@@ -70,7 +70,7 @@ def _wait_for_sidecars(agent: Agent, request: str | None) -> PublishedRelease:
     ends_at = time.monotonic() + MAX_SIDECAR_SECONDS
     while True:
         published = agent.transport.get_published(request)
-        if all(delivery.trouble for delivery in published.undelivered) or time.monotonic() > ends_at:
+        if all(sidecar.trouble for sidecar in published.pending_sidecars) or time.monotonic() > ends_at:
             return published
         time.sleep(_PAUSE_SECONDS)
 

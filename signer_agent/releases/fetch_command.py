@@ -138,7 +138,7 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
                 "bundle": bundle,
                 "status": status,
                 "beside": sidecars,
-                "undelivered": plain(published.undelivered),
+                "pending_sidecars": plain(published.pending_sidecars),
                 "verify": command,
             }
         )
@@ -151,8 +151,8 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
         names = names_text([*map(shell_quote, sidecars)])
         screen.say(Severity.FACT, f"Also downloaded {names}, for verification with other tools.")
     screen.add(f"Distribute {'all of these' if sidecars else 'both'} files together with the release files.")
-    for delivery in published.undelivered:
-        cause = visible(delivery.trouble or "") or f"{delivery.service} is still processing {release}"
+    for sidecar in published.pending_sidecars:
+        cause = visible(sidecar.trouble or "") or f"{sidecar.service} is still processing {release}"
         advice = "To get the remaining files, run this command again later, or notify the operator."
         screen.say(Severity.WARNING, f"Some files are not available yet: {cause}. {advice}")
     screen.line()

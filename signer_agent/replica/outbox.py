@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Saves signed statements and resends them until they appear in the log or can no longer have an effect.
 
-The coordinator's acknowledgment is not trusted. A statement counts as delivered only when the replica shows
+The coordinator's acknowledgment is not trusted. A statement counts as logged only when the replica shows
 that it was recorded for the request that it belongs to. If the coordinator refuses a statement, the outbox
 discards the statement, unless it is a rejection. A rejection is resent for as long as its request is open,
 because a malicious coordinator has a motive to suppress rejections.
@@ -67,8 +67,8 @@ class Outbox:
             self._database.run("INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)", *row)
         return item
 
-    def undelivered(self, *, with_dormant: bool = False) -> list[OutboxItem]:
-        """Return the statements that are not in the log, oldest first, and remove all delivered ones."""
+    def unlogged(self, *, with_dormant: bool = False) -> list[OutboxItem]:
+        """Return the statements that are not in the log, oldest first, and remove all logged ones."""
         found = []
         query = "SELECT envelope, is_dormant FROM journal WHERE ? OR NOT is_dormant ORDER BY rowid"
         for data, is_dormant in self._database.run(query, with_dormant):
@@ -88,7 +88,7 @@ class Outbox:
         """Return this agent's rejections that apply to a request but are missing from the log."""
         return [
             item
-            for item in self.undelivered(with_dormant=True)
+            for item in self.unlogged(with_dormant=True)
             if (rejected := _find_rejected(item.statement, self._replica))
             and _applies_to(request, rejected.request, item.statement.signer)
         ]
@@ -118,7 +118,7 @@ class Outbox:
         """Resend the statements that can still have an effect, and return whether any were sent."""
         has_sent, in_flight = False, set[str]()
         # A transient error stops the loop and delays all later statements, so send rejections first.
-        unarrived = self.undelivered(with_dormant=True)
+        unarrived = self.unlogged(with_dormant=True)
         for item in sorted(unarrived, key=lambda item: not _rejects_open(item.statement, state)):
             statement = item.statement
             follows_its_request = isinstance(statement, Decision) and statement.request in in_flight
@@ -135,9 +135,9 @@ class Outbox:
                 self._warn(f"The coordinator refused your {self.describe(item)} [{error.code}].")
         return has_sent
 
-    def warn_about_undelivered(self, state: LogState) -> None:
+    def warn_about_unlogged(self, state: LogState) -> None:
         """Warn the signer about statements that are still missing from the log."""
-        for item in self.undelivered():
+        for item in self.unlogged():
             if not isinstance(item.statement, Rejection):
                 self._warn(f"Your {self.describe(item)} is not in the log yet. It will be sent again.")
             elif item.statement.request in state.open_ceremonies:

@@ -117,7 +117,7 @@ def submit_request(
     elif not agent.is_air_gapped and earlier.digest not in agent.state.open_ceremonies:
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
-        for unsent in agent.outbox.undelivered():
+        for unsent in agent.outbox.unlogged():
             if unsent.statement == earlier:
                 agent.send(unsent.envelope, ())
     approves = (

@@ -101,7 +101,7 @@ def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
-    for item in agent.outbox.undelivered():
+    for item in agent.outbox.unlogged():
         message = f"Your {agent.outbox.describe(item)} is not in the log"
         if isinstance(item.statement, Rejection):
             yield failed_check(

@@ -30,7 +30,7 @@ def confirm_log(agent: Agent) -> None:
     if agent.replica.has_split_view or all(pending.publisher != name for pending in state.unconfirmed):
         return
     # A coordinator that withholds a receipt must not get a confirmation. Every sync resends the receipt.
-    if any(isinstance(item.statement, Receipt) for item in agent.outbox.undelivered()):
+    if any(isinstance(item.statement, Receipt) for item in agent.outbox.unlogged()):
         return
     log = state.witness_state
     note = PublisherConfirmation(

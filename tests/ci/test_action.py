@@ -52,7 +52,7 @@ class Published(NamedTuple):
 
 
 class Site:
-    """The publisher's directory, from which the action downloads bundles."""
+    """The vendor's directory, from which the action downloads bundles."""
 
     def __init__(self, directory: Path, address: str) -> None:
         self.directory, self.address = directory, address

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.release_key import exporter as delivery
+from coordinator.release_key import exporter as signature_exporter
 from coordinator.release_key import service
 from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
@@ -39,11 +39,11 @@ class Site:
 
     def __init__(self, served: GrpcOrg, directory: Path) -> None:
         self.served, self.directory, self.key = served, directory, "release"
-        self.publisher, self.settings = (
+        self.bundle_writer, self.settings = (
             BundleWriter(served.writer, [directory / "web"]),
             directory / "coordinator.toml",
         )
-        self.host = ServiceContext(served.writer, self.publisher, self.settings)
+        self.host = ServiceContext(served.writer, self.bundle_writer, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
         create_host_state(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
 
@@ -67,23 +67,23 @@ class Site:
         ReleaseExporter(
             self.host,
             "signatures",
-            lambda ceremony_state: delivery.make_files(self.host, ceremony_state),
-            edition=delivery.edition_of,
+            lambda ceremony_state: signature_exporter.make_files(self.host, ceremony_state),
+            edition=signature_exporter.edition_of,
         ).work(threading.Event())
         return {path.name: path.read_bytes() for path in self.directory.glob("web/widget@1.0.signatures/*")}
 
     @property
     def troubles(self) -> str:
-        return " ".join(error.reason for error in self.publisher.obstacles())
+        return " ".join(error.reason for error in self.bundle_writer.obstacles())
 
 
 @pytest.fixture
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
-    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
+    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_SYNC_WAIT_SECONDS", 0)
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         site = Site(served, tmp_path)
-        monkeypatch.setattr(delivery, "request_signatures", site.ask)
+        monkeypatch.setattr(signature_exporter, "request_signatures", site.ask)
         site.change(release_keys=listing())
         yield site
 
@@ -139,7 +139,7 @@ def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
     site.release()
     size = site.served.state.size
     with monkeypatch.context() as patch:
-        patch.setattr(delivery, "MAX_STATUS_AGE", timedelta(0))
+        patch.setattr(signature_exporter, "MAX_STATUS_AGE", timedelta(0))
         assert (site.work(), site.served.state.size) == ({}, size + 1)
     assert "cannot sign until the witnesses" in site.troubles
     site.served.witness()
@@ -151,7 +151,7 @@ def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
     site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
 ) -> None:
     monkeypatch.setattr(
-        delivery,
+        signature_exporter,
         "request_signatures",
         lambda *asked: SignResponse(signatures=site.ask(*asked).signatures[cut]),
     )

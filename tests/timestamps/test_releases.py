@@ -52,7 +52,9 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         eventually(bundle_writer.obstacles)
         published = host.published(asked.digest)
         assert published.places
-        assert "Cannot get a timestamp from 127.0.0.1 (HTTP status 503)" in published.undelivered[0].trouble
+        assert (
+            "Cannot get a timestamp from 127.0.0.1 (HTTP status 503)" in published.pending_sidecars[0].trouble
+        )
         real.status = 200
         eventually((web / ANSWER).exists)
         stop.set()

@@ -543,7 +543,7 @@ class GetBundleResponse(_message.Message):
     @_builtins.property
     def pending_sidecars(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
         """The kinds of sidecar files that are not yet published for this release. Each value is the reason for the
-        delay, or is empty if the delivery is still in progress.
+        delay, or is empty if the work is still in progress.
         """
 
     def __init__(

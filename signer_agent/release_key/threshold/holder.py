@@ -125,7 +125,7 @@ class KeyShareHolder:
         """Return the next poll for the coordinator, with a fresh nonce commitment if this agent has a share.
 
         Args:
-            response: The response to the previous request, which the poll delivers.
+            response: The response to the previous request, which the poll carries.
         """
         if self._record is None:
             return HolderPoll(answer=response)

@@ -150,10 +150,10 @@ def test_vetoes_and_revocations_work_while_the_storage_hangs(
         PublishBucket(public),
     )
     org.witness()
-    with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as publisher:
-        publisher.start()
-        eventually(lambda: publisher.has_published(released.digest))
-        before = publisher.get_published(None).status
+    with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as bundle_writer:
+        bundle_writer.start()
+        eventually(lambda: bundle_writer.has_published(released.digest))
+        before = bundle_writer.get_published(None).status
         with s3.frozen():
             uploading = threading.Thread(target=upload, args=(org, asked, b"new"))
             uploading.start()
@@ -162,7 +162,7 @@ def test_vetoes_and_revocations_work_while_the_storage_hangs(
             revocation = org.approve(ask(org, b"old", action="revoke"))
             org.witness()
             assert not {asked.digest, revocation.digest} & org.state.open_ceremonies.keys()
-            status = publisher.get_published(released.digest).status
+            status = bundle_writer.get_published(released.digest).status
             assert status != before
             eventually(lambda: (tmp_path / "web/status.json").read_bytes() == status)
             assert uploading.is_alive()
@@ -189,12 +189,12 @@ def test_vetoes_and_revocations_work_while_the_storage_fails(
     with (
         faulty_storage(status, f"<Error><Code>{code}</Code></Error>".encode()) as faulty,
         GrpcOrg(str(tmp_path / "database"), artifacts={"bucket": faulty}) as org,
-        closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as publisher,
+        closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as bundle_writer,
     ):
-        publisher.start()
+        bundle_writer.start()
         org.approve(ask(org, b"old"))
         org.witness()
-        eventually(lambda: any(cause in error.reason for error in publisher.obstacles()))
+        eventually(lambda: any(cause in error.reason for error in bundle_writer.obstacles()))
         emergency = ask(org, b"new", version="2.0", action="break-glass")
         assert (upload(org, emergency, b"new") or download(org, b"new")) in (
             "storage.failed",
@@ -204,7 +204,7 @@ def test_vetoes_and_revocations_work_while_the_storage_fails(
         assert emergency.digest not in org.state.open_ceremonies
         org.approve(ask(org, b"old", action="revoke"))
         org.witness()
-        published = publisher.get_published(None).status
+        published = bundle_writer.get_published(None).status
         assert b'"revocation"' in b64decode(json.loads(published)["status"]["payload"] + "==")
         eventually(lambda: (tmp_path / "web/status.json").read_bytes() == published)
 
@@ -243,13 +243,13 @@ def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_wi
 ) -> None:
     released, bucket, name = org.approve(ask(org, b"old")), Bucket(public), "widget@1.0.signatures"
     org.witness()
-    with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as publisher:
-        publisher.start()
-        eventually(lambda: publisher.has_published(released.digest))
-        publisher.put_beside("signatures", "widget@1.0", {"SUMS.sig": b"signature"})
+    with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as bundle_writer:
+        bundle_writer.start()
+        eventually(lambda: bundle_writer.has_published(released.digest))
+        bundle_writer.put_beside("signatures", "widget@1.0", {"SUMS.sig": b"signature"})
         assert bucket.list(name)
         with ThreadPoolExecutor() as service, s3.frozen():
-            withdrawal = service.submit(publisher.put_beside, "signatures", "widget@1.0", {})
+            withdrawal = service.submit(bundle_writer.put_beside, "signatures", "widget@1.0", {})
             eventually(lambda: not (tmp_path / "web" / name).exists())
             emergency = ask(org, b"new", version="2.0", action="break-glass")
             cancel(org, emergency)
@@ -268,12 +268,12 @@ def test_a_withdrawal_fails_without_waiting_for_a_bucket_that_is_known_to_be_unr
     monkeypatch.setattr(PublishBucket, "replace_sidecars", contacted := Mock())
     with (
         faulty_storage(500, b"") as faulty,
-        closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as publisher,
+        closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as bundle_writer,
     ):
-        publisher.start()
-        eventually(publisher.obstacles)
+        bundle_writer.start()
+        eventually(bundle_writer.obstacles)
         with pytest.raises(UserFacingError, match="unreachable"):
-            publisher.put_beside("signatures", "widget@1.0", {})
+            bundle_writer.put_beside("signatures", "widget@1.0", {})
     assert not (tmp_path / "web/widget@1.0.signatures").exists()
     contacted.assert_not_called()
 

@@ -18,7 +18,7 @@ from aiosmtpd.smtp import AuthResult, Envelope
 from coordinator.notifications.dispatcher import ChannelDispatcher
 from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import passkey_link
-from quorumseal.channels.notification import DeliveryError, Message
+from quorumseal.channels.notification import Message, SendError
 from quorumseal.channels.settings import NotificationSettings
 from quorumseal.errors import UserFacingError
 from quorumseal.replay.log_state import LogState
@@ -43,14 +43,14 @@ class FakeChannel:
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [(name,) for name in names]
 
-    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002
+    def send(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002
         if self.is_down or message.to[0] in self.full:
-            raise DeliveryError("it refuses", is_down=self.is_down)
+            raise SendError("it refuses", is_down=self.is_down)
         self.messages.append(message)
 
 
 class NotificationHarness(OrgWithFindings):
-    """A test organization with a dispatcher that delivers to a fake channel."""
+    """A test organization with a dispatcher that sends to a fake channel."""
 
     def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
         super().__init__(**changes)

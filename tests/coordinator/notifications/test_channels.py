@@ -21,7 +21,7 @@ from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.server.services import SERVICES
 from coordinator.services.context import ServiceContext
 from quorumseal.channels.email_channel import EmailChannel
-from quorumseal.channels.notification import Channel, DeliveryError, Message, Notification
+from quorumseal.channels.notification import Channel, Message, Notification, SendError
 from quorumseal.channels.settings import read_settings
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
@@ -63,8 +63,8 @@ def channel_of(directory: Path, table: str, secret: str = SECRETS[0]) -> Channel
 
 
 def failure_of(channel: Channel) -> str:
-    with pytest.raises(DeliveryError) as raised:
-        channel.deliver(MESSAGE, at=datetime.now(UTC))
+    with pytest.raises(SendError) as raised:
+        channel.send(MESSAGE, at=datetime.now(UTC))
     return raised.value.reason
 
 
@@ -87,7 +87,7 @@ def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: 
         assert "cannot be trusted" in failure_of(channel_of(tmp_path, table, "hunter2"))
         table += 'authorities = "ca.pem"'
         assert failure_of(channel_of(tmp_path, table, "wrong")) == "the SMTP server returned code 535"
-        channel_of(tmp_path, table, "hunter2").deliver(MESSAGE, at=datetime.now(UTC))
+        channel_of(tmp_path, table, "hunter2").send(MESSAGE, at=datetime.now(UTC))
     (mail,) = server.mails
     assert (mail["To"], mail["Subject"]) == ("alice@acme.example", "Please review widget 1.0")
     assert mail["Message-ID"] == f"<{MESSAGE.id}@acme.example>"
@@ -133,7 +133,7 @@ def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> N
 def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path) -> None:
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, f'{WEBHOOK}url = "{receiver.url}"', "\n".join(SECRETS[:2]))
-        channel.deliver(MESSAGE, at=datetime.now(UTC))
+        channel.send(MESSAGE, at=datetime.now(UTC))
     ((headers, body),) = receiver.got
     for secret in SECRETS[:2]:
         standardwebhooks.Webhook(secret).verify(body, headers)
@@ -154,7 +154,7 @@ def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path
 def test_a_chat_gets_one_message_for_all_with_no_mention_and_nothing_to_press(tmp_path: Path) -> None:
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, SLACK, receiver.url)
-        channel.deliver(MESSAGE, at=datetime.now(UTC))
+        channel.send(MESSAGE, at=datetime.now(UTC))
     assert [block["text"]["text"] for block in json.loads(receiver.got[0][1])["blocks"]] == [
         "Please review widget 1.0\nFor alice: rita asks &lt;!channel&gt;.",
         f"<{MESSAGE.link}>",

@@ -30,7 +30,7 @@ def publishing(db_org: DatabaseOrg, *directories: Path) -> Iterator[BundleWriter
 
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_SYNC_WAIT_SECONDS", 60)
 
 
 @pytest.fixture
@@ -73,7 +73,7 @@ def test_the_status_file_is_written_first_and_a_restart_writes_only_new_bundles(
         written.clear()
         with publishing(db_org, tmp_path / "web") as bundle_writer:
             bundle_writer.get_published(None)
-        assert written == ["status.json", f"widget@{version}.quorumseal.json", ".quorumseal-delivered"]
+        assert written == ["status.json", f"widget@{version}.quorumseal.json", ".quorumseal-published"]
 
 
 @on_sqlite
@@ -86,7 +86,7 @@ def test_an_emptied_directory_gets_the_bundles_of_all_logs(
     db_org.change(log=witnessed_log(origin="log.acme.example/2"))
     second = db_org.release("2.0")
     if bookmark is not None:
-        PublishDirectory(tmp_path / "web").replace(".quorumseal-delivered", bookmark)
+        PublishDirectory(tmp_path / "web").replace(".quorumseal-published", bookmark)
     with publishing(db_org, tmp_path / "web") as bundle_writer:
         bundle_writer.get_published(None)
     found = [path.read_bytes() for path in sorted((tmp_path / "web").glob("widget*"))]

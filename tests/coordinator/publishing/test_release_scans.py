@@ -10,7 +10,7 @@ import pytest
 from coordinator.notifications import dispatcher
 from coordinator.notifications.dispatcher import ChannelCursor
 from coordinator.publishing import release_scans
-from coordinator.publishing.export_progress import CURSOR_KEY, DeliveryCursor
+from coordinator.publishing.export_progress import CURSOR_KEY, ExportCursor
 from coordinator.publishing.release_scans import read_page, scans_since
 from coordinator.services import release_exporters
 from coordinator.services.context import ServiceContext
@@ -128,7 +128,7 @@ class ExportingHost(FakeContext):
         """Run the exporter, check the size of its cursor, and return the versions that have files."""
         for _ in range(passes):
             self.exporter.work(threading.Event())
-            cursor = read_file(self.papers[CURSOR_KEY], DeliveryCursor)
+            cursor = read_file(self.papers[CURSOR_KEY], ExportCursor)
             assert len(cursor.due) <= BACKLOG
             assert len(cursor.scans or ()) <= BACKLOG + 1
         return "".join(sorted(self.exported))
@@ -152,7 +152,7 @@ def test_a_new_exporter_works_in_pages_and_a_withdrawal_overtakes_its_backlog() 
     org.release("8", "revoke")
     assert "8" not in host.work()
     assert host.work(passes=10) == "1234567"
-    assert read_file(host.papers[CURSOR_KEY], DeliveryCursor) == DeliveryCursor(position=org.state.size)
+    assert read_file(host.papers[CURSOR_KEY], ExportCursor) == ExportCursor(position=org.state.size)
 
 
 @pytest.mark.usefixtures("small_pages")
@@ -191,4 +191,4 @@ def test_a_channel_that_is_down_queues_few_releases_and_reports_all_of_them_late
 
 def test_a_cursor_from_before_scans_existed_can_be_read() -> None:
     stored = b'{"_type":"https://quorumseal.dev/agenda/v1","due":["widget@1"],"position":7}'
-    assert read_file(stored, DeliveryCursor) == DeliveryCursor(position=7, due=("widget@1",))
+    assert read_file(stored, ExportCursor) == ExportCursor(position=7, due=("widget@1",))

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.publishing.export_progress import DeliveryRecord, store_delivered
+from coordinator.publishing.export_progress import ExportRecord, store_export
 from coordinator.services.context import ServiceContext
 from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.artifacts.sidecars import write_sidecars
@@ -20,7 +20,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import CeremonyState
-from quorumseal.rpc.transport import PendingDelivery
+from quorumseal.rpc.transport import PendingSidecar
 from tests.harness.documents import sign, with_digest
 from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import eventually
@@ -30,8 +30,8 @@ class Site:
     """A coordinator that publishes into a directory, and an exporter that signs releases."""
 
     def __init__(self, served: GrpcOrg, web: Path) -> None:
-        self.served, self.web, self.publisher = served, web, BundleWriter(served.writer, [web])
-        self.host = ServiceContext(served.writer, self.publisher, Path("coordinator.toml"))
+        self.served, self.web, self.bundle_writer = served, web, BundleWriter(served.writer, [web])
+        self.host = ServiceContext(served.writer, self.bundle_writer, Path("coordinator.toml"))
         self.key, self.failing, self.signed = "first", set[str](), list[str]()
         self.host.expect("signatures")
 
@@ -70,7 +70,7 @@ class Site:
 @pytest.fixture
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
-    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
+    monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_SYNC_WAIT_SECONDS", 0)
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         yield Site(served, tmp_path / "web")
 
@@ -81,8 +81,8 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     site.work()
     assert site.signed == []
     site.served.witness()
-    assert site.host.published(first.digest).undelivered == (
-        PendingDelivery(service="signatures", trouble=""),
+    assert site.host.published(first.digest).pending_sidecars == (
+        PendingSidecar(service="signatures", trouble=""),
     )
     site.release("2.0")
     site.work()
@@ -101,14 +101,14 @@ def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_r
     site.failing = {"widget@1.0"}
     first, second = site.release("1.0"), site.release("2.0")
     site.work()
-    [owed] = site.host.published(first.digest).undelivered
+    [owed] = site.host.published(first.digest).pending_sidecars
     assert owed.trouble == "signatures for widget@1.0: The token is unplugged"
-    assert site.host.published(second.digest).undelivered == ()
-    assert [error.next_step for error in site.publisher.obstacles()] == ["Plug it in."]
+    assert site.host.published(second.digest).pending_sidecars == ()
+    assert [error.next_step for error in site.bundle_writer.obstacles()] == ["Plug it in."]
 
     site.revoke("1.0", first)
     site.work()
-    assert (site.directories(), site.publisher.obstacles()) == ({"widget@2.0.signatures"}, [])
+    assert (site.directories(), site.bundle_writer.obstacles()) == ({"widget@2.0.signatures"}, [])
 
 
 def test_a_failed_export_is_retried_with_the_current_key(site: Site) -> None:
@@ -136,18 +136,18 @@ def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
         site.revoke("1.0", first)
         site.revoke("2.0", second)
         site.work()
-    assert [error.code for error in site.publisher.obstacles()] == ["add_on.failed"]
+    assert [error.code for error in site.bundle_writer.obstacles()] == ["add_on.failed"]
     assert site.directories() == {"widget@1.0.signatures"}
     site.work()
-    assert (site.directories(), site.publisher.obstacles()) == (set(), [])
+    assert (site.directories(), site.bundle_writer.obstacles()) == (set(), [])
 
 
 def test_exported_files_are_restored_to_a_deleted_publish_directory(site: Site) -> None:
     site.release("1.0")
     site.work()
     shutil.rmtree(site.web)
-    with closing(site.publisher):
-        site.publisher.start()
+    with closing(site.bundle_writer):
+        site.bundle_writer.start()
         eventually(lambda: site.directories() == {"widget@1.0.signatures"})
 
 
@@ -156,8 +156,8 @@ def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(s
     request = site.release("1.0")
     site.work()
     for made_for, count in ((digest_of(b"the revoked request"), 0), (request.digest, 1)):
-        record = DeliveryRecord(request=made_for, edition="")
-        store_delivered(site.host.put_value, "signatures", "widget@1.0", record)
+        record = ExportRecord(request=made_for, edition="")
+        store_export(site.host.put_value, "signatures", "widget@1.0", record)
         assert len(site.host.published(request.digest).beside) == count
 
 

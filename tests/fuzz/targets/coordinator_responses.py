@@ -126,7 +126,7 @@ def _fetch(agent: Agent) -> None:
     ):
         published, status = fetch_published(agent, _ORG.ceremony_state_of(_RELEASED))
     check_honest(status.heads[-1] == _ORG.state.witness_state.head, status)
-    check_shown(*(delivery.service for delivery in published.undelivered))
+    check_shown(*(sidecar.service for sidecar in published.pending_sidecars))
     with TemporaryDirectory() as directory:
         written = write_sidecars(directory, "widget-1.0", published.beside)
         inside = [file for directory in written for file in Path(directory).rglob("*") if file.is_file()]

@@ -9,7 +9,7 @@ from typing import Final
 from unittest.mock import patch
 
 from quorumseal.channels.email_channel import EmailChannel, SmtpSecurity
-from quorumseal.channels.notification import DeliveryError
+from quorumseal.channels.notification import SendError
 from quorumseal.channels.webhooks import WebhookChannel
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import write_file
@@ -36,13 +36,13 @@ def _send_mail(answers: bytes) -> None:
         client=HttpClient(seconds=60),
     )
     with answering(answers), patch.object(socket.socket, "getsockname", lambda _: ("127.0.0.1", 1)):
-        mail.deliver(MESSAGE, at=START)
+        mail.send(MESSAGE, at=START)
 
 
 def _post(answer: bytes) -> None:
     url = parse_http_url("https://hooks.acme.example/a")
     with answering(answer):
-        WebhookChannel(address=url, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
+        WebhookChannel(address=url, only=None, client=HttpClient(seconds=60), secrets=()).send(
             MESSAGE, at=START
         )
 
@@ -63,7 +63,7 @@ def read_answer(data: bytes) -> bool:
     """Parse one response. The first byte selects the service that sent it."""
     try:
         (_send_mail, _post, _sign, _ask_machine)[sum(data[:1]) % 4](data[1:])
-    except (DeliveryError, UserFacingError) as error:
+    except (SendError, UserFacingError) as error:
         check_shown(error.reason)
         return False
     return True

@@ -11,7 +11,7 @@ from typing import cast
 
 import pytest
 
-from quorumseal.channels.notification import DeliveryError, Message
+from quorumseal.channels.notification import Message, SendError
 from quorumseal.channels.webhooks import WebhookChannel
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
@@ -210,7 +210,7 @@ def test_one_rejected_recipient_is_reported_and_the_others_get_the_message_once(
 ) -> None:
     def deliver(_channel: object, message: Message, **_: object) -> None:
         if message.to == ("alice",):
-            raise DeliveryError("the address was rejected")
+            raise SendError("the address was rejected")
         reached.extend(message.to)
 
     reached = list[str]()

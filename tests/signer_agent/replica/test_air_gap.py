@@ -9,7 +9,7 @@ from quorumseal.rpc.transfer_files import SignedItem, SplitViewProof, read_trans
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes
 from signer_agent.agent import Agent
-from signer_agent.offline_transfer import deliver_transfer, write_log_export
+from signer_agent.offline_transfer import submit_transfer, write_log_export
 from signer_agent.offline_transport import OfflineTransport
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import approval, sign
@@ -32,10 +32,10 @@ def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:
     return carol
 
 
-def deliver(laptops: AgentFactory) -> list[tuple[str, str | None]]:
-    delivered = deliver_transfer(laptops.open("dan"), "signed")
+def submit(laptops: AgentFactory) -> list[tuple[str, str | None]]:
+    results = submit_transfer(laptops.open("dan"), "signed")
     return [
-        (result.what, result.error.code if result.error else None) for result in delivered if result.statement
+        (result.what, result.error.code if result.error else None) for result in results if result.statement
     ]
 
 
@@ -50,10 +50,10 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory
 
     carol.send(approval("carol", asked, org.now, ROLES), ())
     carol.sync()
-    assert deliver(laptops) == deliver(laptops) == [("carol's approval of widget 1.0", None)]
+    assert submit(laptops) == submit(laptops) == [("carol's approval of widget 1.0", None)]
     assert not org.ceremony_state_of(asked).is_witnessed
-    assert carried(laptops).outbox.undelivered() == []
-    deliver(laptops)
+    assert carried(laptops).outbox.unlogged() == []
+    submit(laptops)
     assert org.ceremony_state_of(asked).is_witnessed
 
 
@@ -65,7 +65,7 @@ def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptop
     carol.send(approval("carol", asked, org.now, ROLES, notes=NOTES), [REASON])
     Path("signed").unlink()
     carol.sync()
-    assert [code for _, code in deliver(laptops)] == [None, None]
+    assert [code for _, code in submit(laptops)] == [None, None]
     assert laptops.link.attachments == {REASON.digest: REASON}
 
 
@@ -114,9 +114,9 @@ def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sen
     asked = org.submit_request()
     carried(laptops).send(approval("carol", asked, org.now, ROLES), ())
     laptops.link.take = lambda _: None
-    assert deliver(laptops) == [("carol's approval of widget 1.0", "log.withheld")]
+    assert submit(laptops) == [("carol's approval of widget 1.0", "log.withheld")]
 
     assert isinstance([*read_transfer_file("signed")][-1], SignedItem)
     Path("signed").write_bytes(Path("signed").read_bytes()[:-3])
-    assert code_of(lambda: deliver(laptops)) == "transfer.damaged"
+    assert code_of(lambda: submit(laptops)) == "transfer.damaged"
     assert laptops.link.calls.count("submit") == 1

@@ -106,7 +106,7 @@ def test_what_can_no_longer_count_is_dropped_and_said_once(
     org.reject(asked, "rita")
     laptops.synced("dan")
     assert "too late to resend" in said()
-    assert laptops.synced("dan").outbox.undelivered() == []
+    assert laptops.synced("dan").outbox.unlogged() == []
     assert (said(), laptops.link.calls.count("submit")) == ("", 1)
 
 
@@ -141,4 +141,4 @@ def test_a_error_of_what_is_sent_again_is_said_and_ends_it(
     laptops.link.take = refusing("request.too_many")
     dan.sync()
     assert "refused your request for widget 1.0 [request.too_many]" in said()
-    assert dan.outbox.undelivered() == []
+    assert dan.outbox.unlogged() == []

@@ -25,7 +25,7 @@ only if the exit code is 0.
 quorumseal-verify PATH... --trust FILE [OPTION...]
 
   PATH                 a file, or a directory that contains the whole release
-  --trust FILE         the trust file that you got from the publisher
+  --trust FILE         the trust file that you got from the vendor
   --product NAME       accept only this product (default: any product)
   --version VERSION    accept only this version (default: any version)
   --bundle FILE        the bundle (default: a *.quorumseal.json next to PATH)

@@ -23,7 +23,7 @@ func TestScreenSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"S2-required-status-was-signed-too-long-ago":    "? Cannot determine whether widget.tar.gz may be used",
 		"S2-required-status-is-signed-too-far-ahead":    "dated 4 Jan 2027, 09:05 UTC, but the time is 4 Jan 2027, 09:00 UTC",
 		"V2-commit-is-too-far-ahead":                    "(the bundle is dated 4 Jan 2027",
-		"command-no-trust-file-is-named":                "Get trust.json from the publisher",
+		"command-no-trust-file-is-named":                "Get trust.json from the vendor",
 		"documents-trust-file-has-unknown-field":        "an object without the unknown field ",
 		"documents-trust-file-lacks-field":              "but is missing)\n  Correct the file",
 		"json-trust-file-has-last-comma":                "see line 1)\n  Correct the file",
