@@ -31,7 +31,9 @@ def never() -> bytes:
 
 
 @pytest.mark.parametrize("passphrase", [None, pytest.param(b"secret", marks=pytest.mark.slow)])
-def test_a_new_key_is_its_owners_alone_and_openssl_reads_it(tmp_path: Path, passphrase: bytes | None) -> None:
+def test_a_new_key_file_is_private_to_its_owner_and_readable_by_openssl(
+    tmp_path: Path, passphrase: bytes | None
+) -> None:
     file = tmp_path / "key"
     made = create_key_file(str(file), passphrase)
     assert file.stat().st_mode & 0o777 == 0o600
@@ -41,7 +43,7 @@ def test_a_new_key_is_its_owners_alone_and_openssl_reads_it(tmp_path: Path, pass
     assert PublicKey.from_pem(pem) == made.public.classical
 
 
-def test_a_key_is_never_written_over_another_nor_behind_an_empty_passphrase(tmp_path: Path) -> None:
+def test_creating_a_key_file_refuses_an_existing_file_and_an_empty_passphrase(tmp_path: Path) -> None:
     first = create_key_file(str(tmp_path / "key"), None)
     assert code_of(lambda: create_key_file(str(tmp_path / "key"), None)) == "usage.file"
     assert code_of(lambda: create_key_file(str(tmp_path / "other"), b"")) == "usage.passphrase"
@@ -51,14 +53,16 @@ def test_a_key_is_never_written_over_another_nor_behind_an_empty_passphrase(tmp_
 
 @pytest.mark.parametrize("kind", ["ed25519", "ecdsa"])
 @pytest.mark.parametrize("passphrase", ["", "secret"])
-def test_a_file_of_openssh_signs_without_an_ssh_agent(tmp_path: Path, kind: str, passphrase: str) -> None:
+def test_an_openssh_key_file_signs_without_an_ssh_agent(tmp_path: Path, kind: str, passphrase: str) -> None:
     source = make_key(tmp_path / "key", kind, passphrase)
     public = read_public_key(source)
     assert public.fingerprint in run("ssh-keygen", "-l", "-f", source)
     public.verify(open_key(source, passphrase.encode if passphrase else never).sign(b"x"), b"x")
 
 
-def test_a_person_has_three_tries_and_a_file_has_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_passphrase_prompt_allows_three_attempts_and_a_passphrase_file_must_be_private(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     source, typed = make_key(tmp_path / "key", passphrase="secret"), [b"a", b"", b"secret", b"a", b"b", b"c"]
     monkeypatch.setattr(key_loader, "read_passphrase", lambda _file, _prompt: typed.pop(0))
     assert unlock_key(source, None).public == read_public_key(source)
@@ -74,14 +78,14 @@ def test_a_person_has_three_tries_and_a_file_has_one(tmp_path: Path, monkeypatch
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o620])
-def test_a_key_that_others_can_reach_is_refused(tmp_path: Path, mode: int) -> None:
+def test_a_key_file_that_other_users_can_access_is_refused(tmp_path: Path, mode: int) -> None:
     create_key_file(str(tmp_path / "key"), None)
     (tmp_path / "key").chmod(mode)
     assert code_of(lambda: open_unencrypted_key(tmp_path / "key")) == "key.exposed"
 
 
 @pytest.mark.slow
-def test_a_file_that_shows_another_public_key_than_it_holds_is_refused(tmp_path: Path) -> None:
+def test_a_key_file_whose_public_key_does_not_match_its_private_key_is_refused(tmp_path: Path) -> None:
     file, other = tmp_path / "key", create_key_file(str(tmp_path / "other"), None)
     made = create_key_file(str(file), b"secret")
     file.write_bytes(file.read_bytes().replace(made.public.to_pem(), other.public.to_pem()))
@@ -89,12 +93,12 @@ def test_a_file_that_shows_another_public_key_than_it_holds_is_refused(tmp_path:
 
 
 @pytest.mark.parametrize("made", [("rsa", "", "-b", "1024"), ("ecdsa", "", "-b", "384")])
-def test_other_kinds_of_keys_are_refused(tmp_path: Path, made: tuple[str, ...]) -> None:
+def test_rsa_and_p384_key_files_are_refused(tmp_path: Path, made: tuple[str, ...]) -> None:
     assert code_of(lambda: open_key(make_key(tmp_path / "key", *made), never)) == "key.unusable"
 
 
 @pytest.mark.slow
-def test_no_damage_to_a_key_file_ends_in_a_traceback(tmp_path: Path) -> None:
+def test_a_corrupted_key_file_never_causes_an_unexpected_exception(tmp_path: Path) -> None:
     create_key_file(str(tmp_path / "ours"), None)
     for file in tmp_path / "ours", Path(make_key(tmp_path / "theirs")):
         whole = file.read_bytes()
@@ -105,7 +109,7 @@ def test_no_damage_to_a_key_file_ends_in_a_traceback(tmp_path: Path) -> None:
                     open_key(str(file), lambda: b"secret")
 
 
-def test_the_usual_ssh_key_is_found_without_an_ssh_agent(tmp_path: Path) -> None:
+def test_the_default_ssh_key_is_found_without_an_ssh_agent(tmp_path: Path) -> None:
     (tmp_path / ".ssh").mkdir()
     assert find_own_keys() == []
     source = make_key(tmp_path / ".ssh" / "id_ed25519", passphrase="secret")
@@ -121,5 +125,7 @@ def test_the_usual_ssh_key_is_found_without_an_ssh_agent(tmp_path: Path) -> None
         ("ssh-agent:SHA256:abc", "ssh-agent:SHA256:abc"),
     ],
 )
-def test_a_source_works_from_any_directory(typed: str, source: str) -> None:
+def test_a_key_source_resolves_to_a_form_that_is_independent_of_the_working_directory(
+    typed: str, source: str
+) -> None:
     assert resolve_source(typed, Path("/there")) == source

@@ -70,27 +70,27 @@ def impostor(monkeypatch: pytest.MonkeyPatch, answer: Callable[[socket.socket], 
         ("./hv:ci", "/srv/hv:ci"),
     ],
 )
-def test_the_public_half_is_found_from_any_directory(typed: str, kept: str) -> None:
+def test_the_public_key_path_in_a_kms_source_is_made_absolute(typed: str, kept: str) -> None:
     assert resolve_source(typed, Path("/srv")) == kept == resolve_source(kept, Path("/other"))
 
 
-def test_the_public_half_is_read_without_the_service() -> None:
+def test_the_public_key_is_read_without_contacting_the_kms() -> None:
     assert read_public_key(source_of("gcpkms:projects/acme/none")) == PUBLIC
 
 
 @pytest.mark.parametrize("address", ["hv:ci", "hv:ci/0", "hv:ci/latest", "hv:../../sys/seal/1", "awskms:"])
-def test_an_address_names_one_key_for_good(address: str) -> None:
+def test_a_kms_uri_that_does_not_name_one_fixed_key_version_is_refused(address: str) -> None:
     assert "Use the form" in error_of(source_of(address))
 
 
-def test_a_source_needs_a_file_with_a_public_key() -> None:
+def test_a_kms_source_without_a_valid_public_key_file_is_refused() -> None:
     assert "Use the form" in error_of(resolve_source("hv:ci/1", Path()))
     assert "does not contain an Ed25519 or P-256 public key" in error_of(source_of("hv:ci/1", "null"))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ecdsa-p256", "ed25519"])
-def test_the_named_version_signs_also_after_a_rotation_in_vault(
+def test_a_pinned_vault_key_version_still_signs_after_a_rotation_until_it_is_retired(
     vault: VaultServer, name: str, kind: str
 ) -> None:
     pem = vault.make_key(name, kind)
@@ -104,7 +104,7 @@ def test_the_named_version_signs_also_after_a_rotation_in_vault(
 
 
 @pytest.mark.slow
-def test_each_answer_is_verified_so_a_replaced_key_signs_nothing(vault: VaultServer, name: str) -> None:
+def test_signing_fails_if_the_kms_key_was_deleted_or_replaced(vault: VaultServer, name: str) -> None:
     source = source_of(f"hv:{name}/1", vault.make_key(name))
     key = open_key(source, bytes)
     vault.call("POST", f"transit/keys/{name}/config", deletion_allowed=True)
@@ -117,7 +117,7 @@ def test_each_answer_is_verified_so_a_replaced_key_signs_nothing(vault: VaultSer
 
 
 @pytest.mark.slow
-def test_a_running_program_outlasts_a_seal_and_takes_a_renewed_token(
+def test_signing_recovers_after_vault_is_unsealed_and_its_token_is_renewed(
     vault: VaultServer, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("VAULT_TOKEN")
@@ -133,13 +133,13 @@ def test_a_running_program_outlasts_a_seal_and_takes_a_renewed_token(
 
 
 @pytest.mark.slow
-def test_a_service_that_is_away_is_said_to_be(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unreachable_kms_is_reported_as_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("VAULT_ADDR", f"http://alice:{TOKEN}@{free_address()}")
     assert "cannot be reached" in error_of(source_of("hv:ci/1"))
 
 
 @pytest.mark.slow
-def test_a_service_that_hangs_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_kms_that_hangs_causes_a_timeout_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kms, "MAX_ANSWER_SECONDS", 1.0)
     with impostor(monkeypatch, lambda _: None):
         assert "did not respond in time" in error_of(source_of("hv:ci/1"))
@@ -154,7 +154,7 @@ def test_a_service_that_hangs_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
     ],
     ids=["it repeats the token", "a signature of a megabyte"],
 )
-def test_no_word_of_a_service_is_shown(
+def test_the_text_of_a_bad_kms_response_is_never_shown(
     monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], status: int, body: object, said: str
 ) -> None:
     text = json.dumps(body)
@@ -165,13 +165,13 @@ def test_no_word_of_a_service_is_shown(
 
 
 @pytest.mark.slow
-def test_a_missing_library_is_named() -> None:
+def test_a_missing_kms_library_is_reported_with_its_install_command() -> None:
     assert "pipx inject quorumseal 'securesystemslib[azurekms]'" in error_of(
         source_of("azurekms://acme.example/keys/ci/1")
     )
 
 
-def test_a_child_that_reads_hostile_bytes_gets_no_login(
+def test_a_worker_for_untrusted_input_inherits_no_credentials_from_the_environment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "spy.py").write_text("import os; print(os.environ)")

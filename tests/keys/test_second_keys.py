@@ -78,7 +78,7 @@ def _other_second_pem(data: bytes, directory: Path) -> bytes:
     ],
     ids=["second key cut off", "truncated", "only the first line", "bad digest", "other second key"],
 )
-def test_a_damaged_second_key_never_leaves_a_classical_key(
+def test_a_damaged_second_key_is_an_error_with_no_fallback_to_the_classical_key(
     tmp_path: Path, damage: Callable[[bytes, Path], bytes], *, is_separate: bool
 ) -> None:
     create_key_file(str(tmp_path / "key"), None, is_hybrid=not is_separate)

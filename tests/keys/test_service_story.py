@@ -14,7 +14,7 @@ from tests.harness.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
-def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
+def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
     team: ProcessOrg, vault: VaultServer
 ) -> None:
     team.environment |= vault.environment
@@ -48,7 +48,9 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
     )
 
 
-def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, vault: VaultServer) -> None:
+def test_a_release_key_in_vault_signs_only_after_vault_is_unsealed(
+    team: ProcessOrg, vault: VaultServer
+) -> None:
     team.environment |= vault.environment
     team.create_organization(options="--publish-to web")
     team.copy_to("keeper", team.computer("consumer") / "trust.json")

@@ -23,7 +23,9 @@ def scheme_that_signs(source: str) -> Scheme:
 
 
 @pytest.mark.parametrize(("kind", "scheme"), [("ed25519", Scheme.ED25519), ("ecdsa", Scheme.ECDSA_P256)])
-def test_the_ssh_agent_signs_for_a_fingerprint_or_a_file(ssh_agent: Path, kind: str, scheme: Scheme) -> None:
+def test_the_ssh_agent_signs_with_a_key_selected_by_fingerprint_or_by_file(
+    ssh_agent: Path, kind: str, scheme: Scheme
+) -> None:
     file = make_key(ssh_agent / "key", kind, "secret")
     add_to_agent(ssh_agent, "secret", file, make_key(ssh_agent / "rsa", "rsa", "", "-b", "1024"))
     (source,) = find_own_keys()
@@ -60,7 +62,7 @@ def test_a_security_key_that_needs_no_touch_signs_nothing(ssh_agent: Path) -> No
 
 
 @pytest.mark.slow
-def test_a_token_signs_through_the_ssh_agent(ssh_agent: Path) -> None:
+def test_a_pkcs11_token_signs_through_the_ssh_agent(ssh_agent: Path) -> None:
     (ssh_agent / "softhsm.conf").write_text(f"directories.tokendir = {ssh_agent}\n")
     file = make_key(ssh_agent / "key", "ecdsa", "", "-m", "PKCS8")
     for words in "--init-token --free --so-pin=123456", f"--import={file} --token=alice --id=01":
@@ -77,7 +79,7 @@ def signature_answer(bare: bytes) -> bytes:
     "answer",
     [b"", bytes(4), b"\xff" * 4, ssh_string(b"\x0e\0\0"), signature_answer(secret("alice").sign(b"another"))],
 )
-def test_an_ssh_agent_that_answers_nonsense_is_not_believed(
+def test_an_invalid_ssh_agent_response_gives_no_keys_and_no_signature(
     answer: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def serve() -> None:

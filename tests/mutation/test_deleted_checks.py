@@ -28,7 +28,7 @@ from tests.mutation.worker import start_worker
         ("checkpoints.append(a); checkout(a)", []),
     ],
 )
-def test_each_kind_of_check_is_found(body: str, expected: list[str]) -> None:
+def test_instrumentation_finds_each_kind_of_check_in_source_code(body: str, expected: list[str]) -> None:
     _, checks = instrument("module.py", f"async def function():\n    {body}")
     assert [check.name for check in checks] == [f"module.py: function: {code}" for code in expected]
 
@@ -59,7 +59,7 @@ def function(number):
         ("check_not_five: if number == 5: raise", [0, 5]),
     ],
 )
-def test_only_the_deleted_check_stops_refusing(
+def test_deleting_one_check_leaves_the_other_checks_active(
     deleted: str, accepted: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     namespace: dict[str, Any] = {"QuorumsealError": QuorumsealError, "require": require}

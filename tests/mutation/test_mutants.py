@@ -20,7 +20,7 @@ from tests.mutation.mutants import find_mutants
         ("'A docstring.'", set()),
     ],
 )
-def test_each_mutant_changes_one_place_that_runs(source: str, expected: set[str]) -> None:
+def test_each_mutant_changes_exactly_one_piece_of_executable_code(source: str, expected: set[str]) -> None:
     planted = set()
     for index, _ in enumerate(find_mutants(ast.parse(source))):
         tree = ast.parse(source)

@@ -45,7 +45,9 @@ def test_the_default_acl_of_a_user_profile_is_private(owner: str) -> None:
         (None, f"*{EVERYONE}"),
     ],
 )
-def test_the_fix_removes_every_other_account(entries: list[tuple[int, str]] | None, removed: str) -> None:
+def test_the_suggested_icacls_command_removes_every_other_account(
+    entries: list[tuple[int, str]] | None, removed: str
+) -> None:
     assert fix_for(BOB, entries) == f'icacls key /inheritance:r /remove:g {removed} /grant:r "*{BOB}:F"'
 
 

@@ -90,7 +90,7 @@ def test_the_path_of_an_editor_keeps_its_backslashes() -> None:
 
 @pytest.mark.usefixtures("on_windows")
 @pytest.mark.parametrize("line", ["coordinator run", "try", "release-key create"])
-def test_a_command_that_needs_unix_says_so_and_writes_nothing(
+def test_a_unix_only_command_fails_on_windows_and_writes_nothing(
     line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)

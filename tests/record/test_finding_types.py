@@ -14,11 +14,11 @@ def many(count: int, severity: Severity) -> list[Finding]:
     return [Finding(code=f"{severity}-{number}", mark=severity, says="x") for number in range(count)]
 
 
-def test_findings_are_written_once_each_and_the_worst_first() -> None:
+def test_findings_are_deduplicated_and_sorted_by_severity() -> None:
     assert read_findings(write_findings([BUILT, SCRIPT, BUILT])) == (SCRIPT, BUILT)
 
 
-def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
+def test_overlong_finding_text_and_extra_quotes_are_truncated() -> None:
     [cut] = read_findings(
         write_findings([replace(SCRIPT, says="x" * 201, quotes=("a\udc80", "b", "c", "d"))])
     )
@@ -33,7 +33,9 @@ def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
         (Severity.PROVED, Severity.FACT),
     ],
 )
-def test_findings_without_room_are_counted_under_their_worst_mark(mark: Severity, expected: Severity) -> None:
+def test_findings_over_the_limit_are_summarized_with_their_highest_severity(
+    mark: Severity, expected: Severity
+) -> None:
     assert len(arrange_findings(many(40, mark))) == 40
     *kept, last = arrange_findings([*many(41, mark), SCRIPT])
     assert (kept[0], len(kept), last.mark, last.says) == (
@@ -61,10 +63,10 @@ def test_the_largest_findings_can_be_read() -> None:
         write_file(Findings(findings=(replace(SCRIPT, code="all clear ✓"),))),
     ],
 )
-def test_findings_that_no_agent_writes_are_refused(content: bytes) -> None:
+def test_a_malformed_findings_file_or_one_over_the_limits_is_refused(content: bytes) -> None:
     assert answer(read_findings, content) == MALFORMED
 
 
 @pytest.mark.parametrize(("size", "expected"), [(256 << 10, "format.unknown"), ((256 << 10) + 1, MALFORMED)])
-def test_only_256_kibibytes_are_read_as_far_as_their_type(size: int, expected: str) -> None:
+def test_a_findings_file_over_256_kib_is_refused_before_its_type_is_read(size: int, expected: str) -> None:
     assert answer(read_findings, b"{}".ljust(size)) == expected

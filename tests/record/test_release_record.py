@@ -122,7 +122,7 @@ STORIES = [
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("title", "story", "state", "next_steps"), STORIES, ids=[row[0] for row in STORIES])
-def test_a_record_says_how_a_release_stands_and_who_can_do_what(
+def test_a_record_has_the_expected_state_and_next_steps_in_each_scenario(
     title: str, story: Callable[[OrgWithFindings], object], state: str, next_steps: str
 ) -> None:
     story(org := OrgWithFindings())
@@ -131,7 +131,7 @@ def test_a_record_says_how_a_release_stands_and_who_can_do_what(
     assert json.dumps(plain(record))
 
 
-def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothing() -> None:
+def test_a_record_infers_a_timeout_from_the_clock_but_never_a_break_glass_approval() -> None:
     org = OrgWithFindings()
     org.submit_request()
     org.approve(org.submit_request("rita", "break-glass", "2.0"))
@@ -141,7 +141,7 @@ def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothi
     assert (org.record().verdict.state, org.record().awaits("alice")) == ("expired", False)
 
 
-def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
+def test_ended_by_names_only_the_signers_whose_rejections_ended_the_request() -> None:
     org = OrgWithFindings()
     org.reject(org.reject(org.submit_request(), "alice"), "carol")
     org.reject(org.reject(org.submit_request(), "alice"), "bob")
@@ -155,7 +155,7 @@ def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
     ]
 
 
-def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
+def test_a_request_record_lists_its_requester_files_evidence_and_approvals_by_role() -> None:
     org = OrgWithFindings()
     evidence = Evidence(name="tests.xml", attachment=org.attach("<tests/>"))
     request = org.submit_request(
@@ -214,7 +214,7 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
     assert steps(record) == ""
 
 
-def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None:
+def test_findings_of_approvers_are_merged_and_proved_ones_are_downgraded_to_claims() -> None:
     org = OrgWithFindings()
     request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(BUILT))
     org.approve(request, "carol", notes=org.decision_notes(BUILT, SCRIPT))
@@ -226,7 +226,7 @@ def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None
     ]
 
 
-def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() -> None:
+def test_findings_carry_over_to_a_new_request_only_if_it_has_the_same_files() -> None:
     org = OrgWithFindings()
     org.submit(rejection("carol", first := org.submit_request(), org.now, ""))
     org.reject(org.approve(first, "alice", notes=org.decision_notes(SCRIPT)), "rita")
@@ -237,7 +237,7 @@ def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() ->
     assert org.record().findings == ()
 
 
-def test_a_calmer_second_approval_takes_no_warning_back() -> None:
+def test_a_second_approval_without_findings_keeps_the_accepted_warnings_of_the_first() -> None:
     org = OrgWithFindings()
     request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.force(
@@ -246,7 +246,7 @@ def test_a_calmer_second_approval_takes_no_warning_back() -> None:
     assert org.record().requests[0].roles[0].approvals[0].accepted_warnings == ("script",)
 
 
-def test_one_member_cannot_add_findings_without_end() -> None:
+def test_a_record_keeps_at_most_40_findings_from_one_member() -> None:
     org = OrgWithFindings()
     for attempt in range(3):
         flood = (
@@ -257,7 +257,7 @@ def test_one_member_cannot_add_findings_without_end() -> None:
 
 
 @pytest.mark.parametrize("fate", ["unnamed", "withheld", "changed", "unreadable"])
-def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
+def test_a_missing_or_invalid_findings_attachment_becomes_a_critical_finding(fate: str) -> None:
     org = OrgWithFindings()
     digest = org.attach("{}") if fate == "unreadable" else org.decision_notes(SCRIPT)["findings"]
     org.approve(
@@ -274,7 +274,7 @@ def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
     assert record.requests[0].roles[0].approvals[0].accepted_warnings == ("findings-missing",)
 
 
-def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() -> None:
+def test_a_reason_is_truncated_if_too_long_and_shown_as_missing_if_its_digest_differs() -> None:
     org = OrgWithFindings()
     org.submit_request(notes=(notes := org.request_notes("é" * 100_000)))
     assert org.record().requests[0].reason == "é" * 3999 + "…"
@@ -291,7 +291,7 @@ def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
     assert org.record().is_stopped
 
 
-def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
+def test_a_finding_is_attributed_to_a_passkey_approver_only_if_nobody_else_signed_it() -> None:
     org = OrgWithFindings()
     org.approve(org.approve(org.submit_request(), "bob/phone"), "carol")
     (request,) = org.record().requests
@@ -342,7 +342,9 @@ def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> No
     ("labels", "kind"),
     [("bob/phone", "passkey, unlocked"), ("bob/phone bob", "software key, no touch needed")],
 )
-def test_an_approval_names_the_kind_of_key_that_fills_the_seat(labels: str, kind: str) -> None:
+def test_a_record_names_the_key_type_of_the_approval_that_counts_toward_the_quorum(
+    labels: str, kind: str
+) -> None:
     org = OrgWithFindings()
     asked = org.submit_request()
     for label in (*labels.split(), "carol"):

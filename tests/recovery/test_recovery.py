@@ -46,7 +46,7 @@ EVERYDAY_SEEDS: Final = sorted({seed for _, seed, _ in DETECTIONS})
 FURTHER_SEEDS: Final = [seed for seed in range(50) if seed not in EVERYDAY_SEEDS]
 
 
-def test_the_everyday_histories_cover_every_situation_and_violate_no_invariant() -> None:
+def test_the_default_random_histories_cover_every_situation_and_violate_no_invariant() -> None:
     covered = sum(map(play_history, EVERYDAY_SEEDS), Counter[str]())
 
     assert set(covered) == SITUATIONS
@@ -54,7 +54,7 @@ def test_the_everyday_histories_cover_every_situation_and_violate_no_invariant()
 
 @pytest.mark.deep
 @pytest.mark.parametrize("seed", FURTHER_SEEDS)
-def test_a_further_history_violates_no_invariant(seed: int) -> None:
+def test_a_random_history_from_an_additional_seed_violates_no_invariant(seed: int) -> None:
     play_history(seed)
 
 
@@ -72,12 +72,14 @@ def test_a_vulnerability_that_is_put_back_violates_its_invariant(
 
 
 @pytest.mark.parametrize("name", reverts.REVERTS)
-def test_a_revert_replaces_only_names_that_exist(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_revert_of_a_security_fix_still_applies_to_the_current_code(
+    name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Otherwise, only a deep run would notice that a renamed function has broken a revert."""
     reverts.REVERTS[name](monkeypatch)
 
 
-def test_every_invariant_and_every_revert_has_a_detection() -> None:
+def test_the_detection_table_covers_every_invariant_and_every_reverted_fix() -> None:
     assert {invariant for _, _, invariant in DETECTIONS} == set(Invariant)
     assert {revert for revert, _, _ in DETECTIONS} == set(reverts.REVERTS.values())
 

@@ -56,7 +56,7 @@ def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> CommandRe
     return run(" ".join(command[command.index("release-key") :]), write_file(question))
 
 
-def test_a_second_create_keeps_the_key_and_all_that_the_machine_has_seen(run: Run) -> None:
+def test_repeating_create_keeps_the_key_and_the_state_of_the_signing_host(run: Run) -> None:
     setup = run(CREATE).json["release_key"]
     assert read_file(sign_as_set_up(run, setup).out.strip().encode(), Signed).signatures
     seen = Path("quorumseal-release-key/memory.json").read_bytes()
@@ -65,7 +65,7 @@ def test_a_second_create_keeps_the_key_and_all_that_the_machine_has_seen(run: Ru
     assert Path("quorumseal-release-key/memory.json").read_bytes() == seen
 
 
-def test_a_error_is_said_in_words_and_has_no_signature(run: Run) -> None:
+def test_sign_refuses_a_break_glass_release_with_an_explanation_and_no_output(run: Run) -> None:
     refused = sign_as_set_up(run, run(CREATE).json["release_key"], action="break-glass")
     assert (refused.out, refused.exit) == ("", 6)
     assert "Nothing was signed: the release has only an emergency (break-glass) approval" in refused.text
@@ -82,13 +82,13 @@ def test_a_error_is_said_in_words_and_has_no_signature(run: Run) -> None:
     ],
     ids=len,
 )
-def test_a_malformed_or_endless_question_is_refused(run: Run, given: bytes) -> None:
+def test_a_malformed_or_oversized_sign_request_is_refused(run: Run, given: bytes) -> None:
     run(CREATE)
     refused = run("release-key sign quorumseal-release-key", given)
     assert (refused.out, refused.exit in (2, 3)) == ("", True)
 
 
-def test_create_says_what_it_lacks(run: Run) -> None:
+def test_create_reports_a_missing_trust_file_a_bad_directory_and_another_organization(run: Run) -> None:
     assert "--trust" in run("release-key create --product widget").text
     assert "Cannot create the directory" in run(f"{CREATE} --directory trust.json/below").text
     run(CREATE)
@@ -107,7 +107,9 @@ def test_a_key_with_a_passphrase_signs(run: Run) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("run")
-def test_a_key_in_a_token_signs_as_the_manual_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_release_key_in_a_pkcs11_token_signs_without_a_key_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "softhsm.conf").write_text(f"directories.tokendir = {tmp_path}\n")
     monkeypatch.setenv("SOFTHSM2_CONF", str(tmp_path / "softhsm.conf"))
     file = ssh.make_key(tmp_path / "key", "ecdsa", "", "-m", "PKCS8")

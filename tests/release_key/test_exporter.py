@@ -104,14 +104,16 @@ def test_a_revocation_withdraws_the_signatures(site: Site) -> None:
         {"release_keys": (), "revoked_keys": revoked_keys("release")},
     ],
 )
-def test_what_rests_on_a_revoked_key_is_withdrawn(site: Site, changes: dict[str, Any]) -> None:
+def test_signatures_are_withdrawn_when_an_approver_key_or_the_release_key_is_revoked(
+    site: Site, changes: dict[str, Any]
+) -> None:
     site.release()
     assert site.work()
     site.change(**changes)
     assert (site.work(), site.troubles) == ({}, "")
 
 
-def test_signatures_outlast_an_approvers_leaving_and_the_next_key_says_what_it_cannot_sign(
+def test_signatures_stay_after_an_approver_leaves_but_a_new_release_key_cannot_sign_again(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.release()
@@ -125,7 +127,7 @@ def test_signatures_outlast_an_approvers_leaving_and_the_next_key_says_what_it_c
     assert (site.work(), site.troubles) == ({}, "")
 
 
-def test_the_next_key_signs_what_stands(site: Site) -> None:
+def test_a_new_release_key_signs_existing_valid_releases(site: Site) -> None:
     site.release()
     assert site.work()
     site.key = "release/p256"
@@ -133,7 +135,7 @@ def test_the_next_key_signs_what_stands(site: Site) -> None:
     assert site.work()["release-key.pem"] == secret(site.key).public.to_pem()
 
 
-def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
+def test_a_stale_status_is_refreshed_and_signing_waits_for_the_witnesses(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.release()
@@ -147,7 +149,7 @@ def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
 
 
 @pytest.mark.parametrize("cut", [slice(0), slice(-1), slice(None, None, -1)])
-def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
+def test_nothing_is_published_from_a_response_with_a_missing_or_wrong_signature(
     site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
 ) -> None:
     monkeypatch.setattr(
@@ -160,7 +162,9 @@ def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
     assert "does not contain the release key's signatures" in site.troubles
 
 
-def test_the_command_is_that_of_the_product_or_the_usual_one_and_its_lack_is_said(site: Site) -> None:
+def test_the_signing_command_of_a_product_overrides_the_default_and_a_missing_one_is_reported(
+    site: Site,
+) -> None:
     site.settings.write_text('[release_key]\ncommand = ["usual"]\ngadget = ["own"]\n')
     found = [[*signing_protocol.read_command(site.settings, product)] for product in ("widget", "gadget")]
     assert found == [["usual"], ["own"]]
@@ -170,7 +174,7 @@ def test_the_command_is_that_of_the_product_or_the_usual_one_and_its_lack_is_sai
     assert "coordinator.toml has no command" in site.troubles
 
 
-def test_the_service_runs_while_there_is_a_key_or_something_to_withdraw(site: Site) -> None:
+def test_the_service_runs_only_with_a_release_key_or_signatures_to_withdraw(site: Site) -> None:
     assert service._has_work(site.host)
     site.change(release_keys=())
     assert not service._has_work(site.host)
@@ -190,7 +194,7 @@ def test_the_service_runs_while_there_is_a_key_or_something_to_withdraw(site: Si
         ("exit 3", "failed with exit code 3"),
     ],
 )
-def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
+def test_a_signing_host_that_hangs_floods_or_fails_causes_a_printable_error(
     monkeypatch: pytest.MonkeyPatch, script: str, says: str
 ) -> None:
     if "sleep" in script:

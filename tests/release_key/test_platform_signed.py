@@ -156,7 +156,7 @@ def test_the_example_script_serves_only_its_own_product(product: str, exit_code:
     assert subprocess.run([EXAMPLE, "notes.txt"], env=environment, check=False).returncode == exit_code
 
 
-def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
+def test_sign_returns_files_that_verify_accepts_only_with_the_platform_signed_option(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = site.release()
@@ -218,7 +218,7 @@ EXE, TEXT = FILES.items()
         ([TEXT, special("widget.exe", tarfile.FIFOTYPE)], "not a regular file"),
     ],
 )
-def test_no_signer_starts_unless_exactly_the_approved_files_come(
+def test_the_script_does_not_run_unless_the_archive_has_exactly_the_approved_files(
     site: Site, files: Sequence[Member], words: str
 ) -> None:
     said = str(site.refuse(site.pack(site.release(), files)))
@@ -227,7 +227,7 @@ def test_no_signer_starts_unless_exactly_the_approved_files_come(
 
 
 @pytest.mark.slow
-def test_a_broken_or_endless_archive_starts_no_signer(site: Site) -> None:
+def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: Site) -> None:
     whole, huge = site.pack(site.release()), tarfile.TarInfo("widget.exe")
     huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
     for given in b"", b"x" * 9999, tar_of([]), whole[:700], whole[: start + 513], gzip.compress(whole):
@@ -235,13 +235,15 @@ def test_a_broken_or_endless_archive_starts_no_signer(site: Site) -> None:
     assert "is larger than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
 
 
-def test_a_few_bytes_cannot_fill_the_disk_as_a_file_with_holes(site: Site) -> None:
+def test_a_sparse_file_in_the_archive_is_refused(site: Site) -> None:
     holes = tarfile.TarInfo("widget.exe")
     holes.pax_headers = {"GNU.sparse.map": "0,2", "GNU.sparse.size": str(1 << 20)}
     assert "not a regular file" in str(site.refuse(site.pack(site.release(), [TEXT, (holes, b"MZ")])))
 
 
-def test_the_unpacker_has_no_secret_of_the_environment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_unpacker_inherits_no_secrets_from_the_environment(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     Path("spy.py").write_text("import os\nopen('spied', 'w').write(str(os.environ))")
     monkeypatch.setattr(unpacker, "__file__", "spy.py")
     monkeypatch.setenv("VAULT_TOKEN", "hunter2")
@@ -259,11 +261,13 @@ def test_the_unpacker_has_no_secret_of_the_environment(site: Site, monkeypatch: 
         ({"artifacts": (subject(STATEMENT),)}, "request.name_twice"),
     ],
 )
-def test_no_signer_starts_for_a_release_that_is_unfit(site: Site, changes: dict[str, Any], code: str) -> None:
+def test_the_script_does_not_run_for_an_ineligible_release_such_as_break_glass(
+    site: Site, changes: dict[str, Any], code: str
+) -> None:
     assert site.refuse(site.pack(site.release(**changes))).code == code
 
 
-def test_no_signer_starts_for_an_approved_name_with_a_command_in_it(
+def test_the_script_does_not_run_for_a_file_name_with_a_command_injection(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     evil = ("x%(touch pwned).rpm", b"rpm")
@@ -273,7 +277,7 @@ def test_no_signer_starts_for_an_approved_name_with_a_command_in_it(
     assert site.refuse(given).code == "request.name_character"
 
 
-def test_no_signer_starts_with_an_approval_missing(site: Site) -> None:
+def test_the_script_does_not_run_for_a_bundle_without_a_quorum(site: Site) -> None:
     bundle = read_file(site.org.bundle(site.release()), Bundle)
     request, first, _, commit = bundle.entries
     short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
@@ -282,7 +286,7 @@ def test_no_signer_starts_with_an_approval_missing(site: Site) -> None:
 
 
 @pytest.mark.parametrize(("checks", "started"), [(0, False), (1, False), (2, True)])
-def test_a_revocation_that_the_machine_hears_of_meanwhile_stops_it(
+def test_signing_is_aborted_if_the_host_learns_of_a_revocation_midway(
     site: Site, checks: int, started: bool
 ) -> None:
     given, other = site.pack(site.release()), site.org.release("2.0")
@@ -322,7 +326,7 @@ def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: 
     assert site.sign(site.pack(site.release()))["widget.exe"] == b"MZ+signed"
 
 
-def test_a_caller_gains_no_time_by_sending_slowly(site: Site) -> None:
+def test_a_status_file_that_becomes_stale_during_a_slow_upload_is_refused(site: Site) -> None:
     times = iter([now(), now() + 90 * MINUTE])
     assert site.refuse(site.pack(site.release()), times.__next__).code == "status.stale"
 
@@ -341,7 +345,7 @@ def test_a_caller_gains_no_time_by_sending_slowly(site: Site) -> None:
         f'touch "${{1%/*}}/{BUNDLE}"',
     ],
 )
-def test_a_script_that_fails_returns_nothing_tells_no_pin_and_can_be_run_again(site: Site, body: str) -> None:
+def test_a_failing_script_returns_no_files_leaks_no_pin_and_can_be_retried(site: Site, body: str) -> None:
     given = site.pack(site.release())
     site.write_script(f"echo PIN 4711; echo PIN 4711 >&2; {body}")
     refused = site.refuse(given, started=True)
@@ -354,13 +358,15 @@ def test_a_script_that_fails_returns_nothing_tells_no_pin_and_can_be_run_again(s
     assert b"PIN 4711" not in Path("answer").read_bytes()
 
 
-def test_a_script_that_cannot_be_started_is_said(site: Site) -> None:
+def test_a_script_that_is_not_executable_is_reported(site: Site) -> None:
     Path("sign").chmod(0o600)
     assert "could not be started" in str(site.refuse(site.pack(site.release())))
 
 
 @pytest.mark.slow
-def test_a_script_that_hangs_is_ended_with_its_children(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_script_that_hangs_is_killed_with_its_child_processes(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(signing, "MAX_SECONDS", 1.0)
     site.write_script("exec 9>held; flock 9; sleep 9999 & wait")
     assert "took over 1 seconds" in str(site.refuse(site.pack(site.release()), started=True))
@@ -432,7 +438,7 @@ def revoke_the_copy(site: Site, _: Request) -> None:
         (revoke_the_copy, "release.revoked"),
     ],
 )
-def test_copies_count_only_by_the_word_of_the_products_release_key_on_a_release_that_stands(
+def test_platform_signed_files_verify_only_with_the_release_key_statement_and_a_valid_release(
     site: Site, attack: Callable[[Site, Request], object], code: str
 ) -> None:
     site.sign(site.pack(asked := site.release()))
@@ -441,7 +447,7 @@ def test_copies_count_only_by_the_word_of_the_products_release_key_on_a_release_
     assert site.code_of(VERIFY) == code
 
 
-def test_a_release_key_cannot_vouch_for_copies_of_a_break_glass(site: Site) -> None:
+def test_platform_signed_files_of_a_break_glass_release_do_not_verify(site: Site) -> None:
     asked = site.release(action="break-glass")
     Path("signed").mkdir()
     Path("signed", BUNDLE).write_bytes(site.org.bundle(asked))
@@ -450,7 +456,9 @@ def test_a_release_key_cannot_vouch_for_copies_of_a_break_glass(site: Site) -> N
     assert site.code_of(f"{VERIFY} --allow-break-glass") == "copies.other"
 
 
-def test_the_other_demands_hold_and_an_unchanged_file_needs_nobodys_word(site: Site) -> None:
+def test_platform_signed_verification_applies_other_options_and_reports_only_changed_files(
+    site: Site,
+) -> None:
     site.sign(site.pack(site.release()))
     assert site.code_of(f"{VERIFY} --version 2.0") == "release.other"
     assert site.code_of(f"{VERIFY} --manifest list") == "usage.arguments"

@@ -29,7 +29,7 @@ def signed_policy(org: InMemoryOrg) -> SignedPolicy:
     return load_policy(org.store, org.state.policy.digest).signed
 
 
-def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machines_policy(
+def test_former_administrators_cannot_change_the_signing_host_policy_after_a_root_change(
     tmp_path: Path,
 ) -> None:
     keeper, forgers = ReleaseKeyHarness(tmp_path), InMemoryOrg(release_keys=listing(), rules=RULES)
@@ -43,7 +43,9 @@ def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machi
     assert (tmp_path / STATE_FILE_NAME).read_bytes() == memory
 
 
-def test_the_machine_refuses_an_older_policy_and_one_without_the_roots_quorum(tmp_path: Path) -> None:
+def test_the_signing_host_refuses_an_older_policy_and_one_without_an_administrator_quorum(
+    tmp_path: Path,
+) -> None:
     keeper = ReleaseKeyHarness(tmp_path)
     older = signed_policy(keeper.org)
     keeper.org.change()
@@ -63,7 +65,7 @@ def refusing(*_: object) -> bytes:
 
 
 @pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "error"])
-def test_a_hostile_coordinator_cannot_claim_that_the_machine_has_the_policy(answer: str) -> None:
+def test_a_hostile_coordinator_cannot_claim_that_the_signing_host_has_the_policy(answer: str) -> None:
     org = InMemoryOrg(release_keys=listing())
     older = sign_receipt(org.state.policy.digest, secret("release"))
     org.change()

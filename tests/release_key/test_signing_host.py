@@ -60,7 +60,7 @@ def test_a_release_with_an_approval_missing_gets_no_signature(keeper: ReleaseKey
         ({"action": "hold"}, "release.other"),
     ],
 )
-def test_only_a_full_release_of_its_own_products_is_signed(
+def test_the_host_signs_only_fully_approved_releases_of_its_own_products(
     keeper: ReleaseKeyHarness, changes: dict[str, Any], code: str
 ) -> None:
     if code == "release.other":
@@ -87,7 +87,7 @@ def test_agents_accept_exactly_the_files_that_a_release_key_publishes(keeper: Re
     }
 
 
-def test_a_break_glass_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:
+def test_a_break_glass_release_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:
     keeper.org.release(action="break-glass")
     assert "SHA256SUMS.asc" in keeper.files(keeper.org.release())
 
@@ -119,7 +119,7 @@ def test_a_release_of_another_organization_gets_no_signature(keeper: ReleaseKeyH
         (changing(release_keys=listing("release/2")), "release_key.product"),
     ],
 )
-def test_what_does_not_stand_today_is_not_signed_and_no_older_status_hides_that(
+def test_a_release_that_is_no_longer_valid_is_not_signed_even_with_an_older_status_file(
     keeper: ReleaseKeyHarness, since: Callable[[InMemoryOrg], object], code: str
 ) -> None:
     asked = keeper.org.release(by="alice dan")
@@ -141,7 +141,9 @@ def test_bytes_that_were_revoked_under_another_version_are_not_signed(
     assert error(keeper, keeper.question(asked)) == "release.revoked"
 
 
-def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: ReleaseKeyHarness) -> None:
+def test_signing_needs_a_status_that_lists_the_release_and_was_witnessed_within_two_hours(
+    keeper: ReleaseKeyHarness,
+) -> None:
     org = keeper.org
     org.cosign_checkpoint()
     earlier, asked = org.status_file(), org.release()
@@ -155,7 +157,7 @@ def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: 
     assert keeper.sign(keeper.question(asked))
 
 
-def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_policy(
+def test_a_former_quorum_gets_signatures_until_the_host_has_seen_the_next_policy(
     keeper: ReleaseKeyHarness,
 ) -> None:
     """This is a known limitation, which the manual describes."""
@@ -168,7 +170,9 @@ def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_pol
     assert error(keeper, forged) == "policy.too_old"
 
 
-def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness) -> None:
+def test_the_contents_of_an_artifact_are_never_signed_directly_even_if_it_is_named_sha256sums(
+    keeper: ReleaseKeyHarness,
+) -> None:
     """A signed artifact with release notes could once be passed off as the list of files."""
     notes = b"0" * 64 + b"  widget.tar.gz\n"
     asked = keeper.org.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
@@ -179,7 +183,9 @@ def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness
     ]
 
 
-def test_no_name_adds_a_line_or_an_option_to_the_list(keeper: ReleaseKeyHarness) -> None:
+def test_a_file_name_that_could_inject_a_line_or_option_into_sha256sums_is_refused(
+    keeper: ReleaseKeyHarness,
+) -> None:
     for name in ("-", "a\u2028b", "*widget"):
         with pytest.raises(QuorumsealError, match=r"request\.name"):
             messages_of("acme", keeper.org.draft(artifacts=(subject(name),)), POLICY, keeper.key.public)

@@ -52,7 +52,7 @@ def pin(label: str, directory: Path) -> None:
         pytest.param("slsa-verifier", marks=SLOW),
     ],
 )
-def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
+def test_a_standard_tool_accepts_an_approved_release_and_refuses_other_bytes_or_keys(
     tmp_path: Path, tool: str, label: str
 ) -> None:
     if shutil.which(tool) is None:

@@ -31,7 +31,7 @@ def set_up_release_key(team: ProcessOrg) -> tuple[list[str], list[str]]:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for lack of gpgv")
-def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_signatures(
+def test_the_setup_steps_that_create_prints_work_and_a_revocation_withdraws_the_signatures(
     team: ProcessOrg,
 ) -> None:
     checks, compare = set_up_release_key(team)
@@ -56,7 +56,7 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
 
 
 @pytest.mark.slow
-def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warned_until_it_has(
+def test_a_new_policy_reaches_the_signing_host_without_a_release_with_a_warning_until_it_does(
     team: ProcessOrg,
 ) -> None:
     set_up_release_key(team)

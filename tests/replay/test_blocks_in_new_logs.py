@@ -65,7 +65,7 @@ def test_a_new_log_cannot_block_a_key_that_it_unblocks_or_does_not_list() -> Non
     assert answer(org.adopt, propose_log(org, blocks=keys, unblocks=keys)) == "proposal.blocks"
 
 
-def test_the_list_is_refused_and_has_no_effect_within_a_log() -> None:
+def test_a_list_of_blocked_keys_is_refused_and_has_no_effect_unless_a_new_log_starts() -> None:
     org = InMemoryOrg()
     keys = sorted(keys_of("dan", org.state.policy, org.state.root))
     proposal = propose_log(org, org.state.policy.log.origin, blocks=keys)

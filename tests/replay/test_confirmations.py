@@ -74,7 +74,9 @@ def test_a_confirmation_from_a_log_that_hides_the_event_has_no_effect(org: InMem
     assert due(org) == expected != {}
 
 
-def test_a_harmless_hold_cannot_stand_in_for_a_hidden_revocation(org: InMemoryOrg) -> None:
+def test_confirming_a_hold_does_not_confirm_a_revocation_that_was_hidden_from_the_publisher(
+    org: InMemoryOrg,
+) -> None:
     shown_to_publisher = branch_of(org)
     org.release(action="revoke")
     for log in org, shown_to_publisher:

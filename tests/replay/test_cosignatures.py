@@ -36,7 +36,7 @@ def awaited(org: InMemoryOrg) -> list[str]:
     ]
 
 
-def test_a_threshold_of_witnesses_publishes_whenever_each_looks() -> None:
+def test_a_release_is_published_once_a_threshold_of_witnesses_has_cosigned_at_any_checkpoints() -> None:
     org = InMemoryOrg(log=witnessed_log(threshold=2))
     first = org.release()
     assert (awaited(org), answer(org.bundle, first)) == (["bob", "carol"], "release.unwitnessed")
@@ -49,7 +49,7 @@ def test_a_threshold_of_witnesses_publishes_whenever_each_looks() -> None:
     assert cosigns(org, org.cosignature("alice")) == "needless"
 
 
-def test_a_cosignature_that_arrives_after_further_commits_counts_for_what_it_saw() -> None:
+def test_a_late_cosignature_covers_only_the_commits_in_its_checkpoint() -> None:
     org = InMemoryOrg()
     first = org.release(witness="")
     note = org.cosignature("alice")
@@ -59,7 +59,7 @@ def test_a_cosignature_that_arrives_after_further_commits_counts_for_what_it_saw
     assert len(open_status(org.status_file(), org.trust).commits) == 1
 
 
-def test_no_false_cosignature_makes_a_release_look_published() -> None:
+def test_an_invalid_cosignature_never_marks_a_release_as_witnessed() -> None:
     org, fork = InMemoryOrg(), InMemoryOrg()
     asked = org.release(witness="")
     fork.release("2.0", witness="")
@@ -88,7 +88,7 @@ def test_no_false_cosignature_makes_a_release_look_published() -> None:
 
 
 @pytest.mark.parametrize("end", ["request", "policy"])
-def test_a_cosignature_dated_after_an_expiry_does_not_spoil_the_bundle(end: str) -> None:
+def test_a_cosignature_dated_at_the_expiry_is_ignored_and_a_timely_one_still_publishes(end: str) -> None:
     expires = START + HOUR
     org = InMemoryOrg(expires=expires) if end == "policy" else InMemoryOrg()
     asked = org.release(witness="", notes=None, expires=expires if end == "request" else START + DAY)
@@ -99,7 +99,7 @@ def test_a_cosignature_dated_after_an_expiry_does_not_spoil_the_bundle(end: str)
     assert verdict(org, asked) == OK
 
 
-def test_without_any_witness_the_state_does_not_grow() -> None:
+def test_the_list_of_unwitnessed_commits_stays_bounded_without_any_witness() -> None:
     org = InMemoryOrg()
     for day in range(20):
         org.release(str(day), witness="")
@@ -117,7 +117,7 @@ def test_without_any_witness_the_state_does_not_grow() -> None:
         ({"origin": "log.acme.example/2"}, "alice", False),
     ],
 )
-def test_after_a_new_policy_only_what_the_old_one_lists_witnesses_its_commits(
+def test_a_commit_can_be_witnessed_only_by_witnesses_of_the_policy_that_approved_it(
     log: dict[str, Any], witness: str, *, is_published: bool
 ) -> None:
     org = InMemoryOrg()
@@ -130,7 +130,7 @@ def test_after_a_new_policy_only_what_the_old_one_lists_witnesses_its_commits(
     assert not is_published or verdict(org, asked) == OK
 
 
-def test_the_old_status_serves_until_the_new_policy_is_witnessed() -> None:
+def test_the_previous_status_file_is_served_until_the_new_policy_is_witnessed() -> None:
     org = InMemoryOrg()
     org.release()
     old = org.state.policy
@@ -142,7 +142,7 @@ def test_the_old_status_serves_until_the_new_policy_is_witnessed() -> None:
     assert open_status(org.status_file(), org.trust).policy == old
 
 
-def test_a_witness_whose_key_cannot_cosign_counts_for_nothing() -> None:
+def test_a_cosignature_is_refused_if_the_listed_witness_key_has_an_unsupported_type() -> None:
     log = witnessed_log()
     org = InMemoryOrg(
         log=replace(log, witnesses=(*log.witnesses, Witness(name="acme/dan", key=key("dan/p256"))))
@@ -150,7 +150,7 @@ def test_a_witness_whose_key_cannot_cosign_counts_for_nothing() -> None:
     assert cosigns(org, org.cosignature("dan")) == "cosignature.unlisted"
 
 
-def test_a_status_has_revocations_and_running_holds_before_any_witness(
+def test_a_status_file_includes_unwitnessed_revocations_and_active_holds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     org = InMemoryOrg()
@@ -176,7 +176,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
     assert recent() == 1
 
 
-def test_a_break_glass_never_takes_the_name_of_the_release() -> None:
+def test_a_break_glass_bundle_has_a_different_file_name_from_the_release_bundle() -> None:
     org = InMemoryOrg()
     cases = [org.ceremony_state_of(org.release(action=action)) for action in ("break-glass", "release")]
     assert list(map(bundle_name, cases)) == [
@@ -185,7 +185,7 @@ def test_a_break_glass_never_takes_the_name_of_the_release() -> None:
     ]
 
 
-def test_a_publisher_finds_each_new_bundle_also_out_of_order() -> None:
+def test_witnessed_since_finds_new_bundles_even_if_they_were_witnessed_out_of_order() -> None:
     org = InMemoryOrg()
     org.release("0", witness="")
     org.wait(100 * DAY)

@@ -29,7 +29,9 @@ INVITATION = key("invitation")
         ("carol", "alice rita", "carol carol/witness"),
     ],
 )
-def test_a_key_blocks_itself_and_two_persons_block_any(owner: str, by: str, blocked: str) -> None:
+def test_a_key_is_blocked_by_its_owner_alone_or_by_two_other_people(
+    owner: str, by: str, blocked: str
+) -> None:
     org = InMemoryOrg()
     for blocker in by.split():
         org.wait(MINUTE)
@@ -38,7 +40,7 @@ def test_a_key_blocks_itself_and_two_persons_block_any(owner: str, by: str, bloc
     assert len(all_blocks(org.store)) == len(by.split())
 
 
-def test_only_the_keys_that_both_name_are_blocked() -> None:
+def test_a_key_is_blocked_only_if_the_deciding_block_statement_names_it() -> None:
     org = InMemoryOrg()
     org.block("dan", "alice")
     org.block("dan", "dan/spare", keys=key_ids("dan"))
@@ -58,7 +60,9 @@ def test_only_the_keys_that_both_name_are_blocked() -> None:
         ("bob", {"policy": FOREIGN}, "statement.policy"),
     ],
 )
-def test_a_block_that_adds_nothing_is_refused(by: str, changes: dict[str, Any], expected: str) -> None:
+def test_a_repeated_or_unauthorized_key_block_is_refused(
+    by: str, changes: dict[str, Any], expected: str
+) -> None:
     org = InMemoryOrg()
     org.block("carol", "alice")
     org.wait(MINUTE)
@@ -67,7 +71,7 @@ def test_a_block_that_adds_nothing_is_refused(by: str, changes: dict[str, Any], 
 
 
 @pytest.mark.parametrize("between", ["a week", "a policy", "her own block"])
-def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
+def test_a_block_vote_expires_after_a_week_a_policy_change_or_a_block_of_the_voter(between: str) -> None:
     org = InMemoryOrg()
     org.block("carol", "alice")
     if between == "a week":
@@ -84,7 +88,9 @@ def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
     ("first", "second", "counts"),
     [("alice", "bob", True), ("", "bob", False), ("alice", "dan/spare", False), ("dan", "bob", False)],
 )
-def test_only_the_second_colleague_invites(first: str, second: str, *, counts: bool) -> None:
+def test_only_the_second_colleague_to_block_a_key_can_issue_a_replacement_invitation(
+    first: str, second: str, *, counts: bool
+) -> None:
     org = InMemoryOrg()
     org.block("dan", first, invitation=key("another"))
     org.block("dan", second, invitation=INVITATION)
@@ -92,14 +98,14 @@ def test_only_the_second_colleague_invites(first: str, second: str, *, counts: b
     assert not org.state.invitations(at=org.now + 7 * DAY)
 
 
-def test_an_invitation_ends_with_the_key_that_gave_it() -> None:
+def test_an_invitation_becomes_invalid_when_the_key_that_issued_it_is_blocked() -> None:
     org = InMemoryOrg()
     org.block("dan", "alice bob", invitation=INVITATION)
     org.block("bob", "bob")
     assert not org.state.invitations(at=org.now)
 
 
-def test_a_block_lasts_while_a_policy_lists_the_key() -> None:
+def test_a_key_stays_blocked_for_as_long_as_the_policy_lists_it() -> None:
     org = InMemoryOrg()
     org.block("dan", "alice bob")
     org.change(

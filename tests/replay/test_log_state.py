@@ -52,7 +52,9 @@ def reread(state: LogState, store: MemoryStore) -> LogState:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
-def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(directory: Path) -> None:
+def test_replay_with_a_snapshot_reload_after_each_entry_matches_the_conformance_cases(
+    directory: Path,
+) -> None:
     told, store = json.loads((directory / "log.json").read_bytes()), MemoryStore()
     at, state = read_instant(told["at"]), None
     try:
@@ -87,7 +89,7 @@ def busy_org() -> InMemoryOrg:
     return org
 
 
-def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
+def test_replaying_the_log_or_loading_a_snapshot_gives_the_same_state_as_the_writer() -> None:
     org, store = busy_org(), MemoryStore()
     first, *others = (stored.entry for stored in org.store.entries)
     state = start_log(first, store, pinned=None, at=org.now)
@@ -106,7 +108,7 @@ def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
     )
 
 
-def test_a_history_finds_releases_policies_and_logs() -> None:
+def test_log_store_queries_find_releases_policies_and_logs() -> None:
     store = busy_org().store
     newest = newest_releases(store, 3)
     assert [release[1:] for release in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
@@ -123,7 +125,7 @@ def test_a_history_finds_releases_policies_and_logs() -> None:
     assert all_logs(store) == [policies[0], load_policy(store, policies[2].policy.digest)]
 
 
-def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
+def test_a_first_root_that_claims_a_previous_root_is_refused() -> None:
     true = InMemoryOrg().state.root.digest
     posing = UncheckedLog(
         PolicyFixture.create_first(replace(ROOT, previous=true), POLICY, "alice bob"), START
@@ -131,7 +133,7 @@ def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
     assert answer(start_log, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
 
 
-def test_no_origin_is_used_twice() -> None:
+def test_a_new_log_cannot_reuse_the_origin_of_an_earlier_log() -> None:
     org = InMemoryOrg()
     org.change(log=witnessed_log(origin="log.acme.example/2"))
     back = org.propose(log=witnessed_log())
@@ -141,7 +143,7 @@ def test_no_origin_is_used_twice() -> None:
     assert attempt(org, org.adopt, back) == "log.origin"
 
 
-def test_unreadable_settings_stop_no_witness() -> None:
+def test_a_log_with_unreadable_policy_settings_can_still_be_replayed() -> None:
     first = UncheckedLog(
         PolicyFixture.create_first(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
@@ -149,7 +151,7 @@ def test_unreadable_settings_stop_no_witness() -> None:
     assert (isinstance(state.settings, Unreadable), agent_keys_of(state.policy)) == (True, ())
 
 
-def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:
+def test_an_unknown_forged_misplaced_or_invalid_note_does_not_change_the_state() -> None:
     org = InMemoryOrg()
     other, asked = org.submit_request(version="2.0"), org.submit_request()
     longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
@@ -189,7 +191,7 @@ def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
 
 
 @pytest.mark.parametrize("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
-def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
+def test_an_abort_entry_with_a_malformed_or_committed_ending_marks_the_request_invalid(body: Any) -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     org.force("abort", body, asked)
@@ -205,7 +207,7 @@ def test_a_vetoed_request_does_not_open_again() -> None:
     assert not org.state.open_ceremonies
 
 
-def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:
+def test_updating_a_ceremony_state_from_any_position_equals_loading_it_in_full() -> None:
     org = InMemoryOrg()
     asked = org.release()
     whole = load_ceremony(org.store, asked.digest)

@@ -62,7 +62,7 @@ def test_one_person_cannot_use_up_the_go_aheads_of_another() -> None:
     assert publish(org, request, "carol") == OK
 
 
-def test_a_release_with_a_publisher_cannot_have_a_deadline_after_30_days() -> None:
+def test_a_release_with_a_publisher_cannot_have_a_timeout_over_30_days() -> None:
     org = publishing_org()
     late: dict[str, Any] = {
         "expires": org.now + 90 * DAY,

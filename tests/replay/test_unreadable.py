@@ -118,7 +118,7 @@ def test_a_coordinator_admits_no_extension_but_a_replica_follows_a_logged_one(or
     assert org.ceremony_state_of(request).deadline == later
 
 
-def test_a_break_glass_is_not_committed_after_the_default_veto_window(org: InMemoryOrg) -> None:
+def test_a_break_glass_request_is_not_committed_after_the_default_veto_window(org: InMemoryOrg) -> None:
     request = org.force_request("rita", "break-glass", "2.0")
     for name in ("alice", "carol"):
         org.force("statement", approval(name, request, org.now, ROLES).to_json(), request)

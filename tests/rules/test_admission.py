@@ -56,7 +56,7 @@ def files(count: int) -> dict[str, Any]:
         ("rita", files(1000), "statement.too_large"),
     ],
 )
-def test_a_request_is_taken_only_if_it_can_lead_somewhere(
+def test_a_valid_request_is_admitted_and_each_invalid_one_gets_its_error_code(
     by: str, changes: dict[str, Any], expected: str
 ) -> None:
     assert asks(InMemoryOrg(), by, **changes) == expected
@@ -70,16 +70,20 @@ def test_a_request_is_taken_only_if_it_can_lead_somewhere(
         ({"quorum": TWO_AND_A_SCAN, "requester_counts": True}, "alice", OK),
     ],
 )
-def test_who_may_ask_follows_from_the_rule(rule: dict[str, Any], by: str, expected: str) -> None:
+def test_the_policy_rule_decides_who_may_request_a_release(
+    rule: dict[str, Any], by: str, expected: str
+) -> None:
     assert asks(org_releasing(**rule), by) == expected
 
 
-def test_a_request_leaves_room_for_an_approval_in_each_seat(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_request_is_refused_if_its_required_approvals_would_exceed_the_size_limit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(admission, "MAX_QUORUM_BYTES", 20_000)
     assert (asks(InMemoryOrg(), **files(5)), asks(InMemoryOrg(), **files(15))) == (OK, "request.too_large")
 
 
-def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
+def test_an_unsigned_draft_gets_the_same_admission_errors_as_a_signed_statement() -> None:
     org = InMemoryOrg()
 
     def foresee(draft: Statement, by: str = "rita") -> str:
@@ -94,7 +98,7 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
     )
 
 
-def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
+def test_a_decision_that_is_already_logged_is_refused_as_repeated() -> None:
     org = InMemoryOrg()
     said = org.submit(approval("alice", org.submit_request(), org.now, ROLES))
     assert (
@@ -109,7 +113,7 @@ def test_a_request_under_an_earlier_policy_must_be_signed_again() -> None:
     assert sends(org, sign(draft, "rita"), key("rita")) == "statement.policy"
 
 
-def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
+def test_an_expired_policy_refuses_releases_but_allows_revocations() -> None:
     org = InMemoryOrg(expires=START + DAY)
     org.release()
     org.wait(DAY)
@@ -117,7 +121,7 @@ def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
     assert org.ceremony_state_of(org.release(action="revoke")).is_witnessed
 
 
-def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
+def test_a_requester_can_supersede_only_their_own_open_request_for_the_same_version() -> None:
     org = InMemoryOrg()
     first = org.submit_request()
     assert asks(org, expires=START + 5 * DAY) == "request.open_exists"
@@ -132,7 +136,7 @@ def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
     assert org.ceremony_state_of(first).ending is EndReason.SUPERSEDED
 
 
-def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_limit_on_open_requests_applies_to_each_key_separately(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 2)
     org = InMemoryOrg()
     org.release()
@@ -144,7 +148,9 @@ def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pyt
     ] == [OK] * 3
 
 
-def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repeatedly_requesting_and_canceling_hits_a_daily_limit_per_requester(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 2)
     org = InMemoryOrg()
     for _ in range(2):
@@ -154,7 +160,9 @@ def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.Monkey
     assert asks(org, version="2") == OK
 
 
-def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_new_release_requests_are_refused_while_too_many_commits_are_unwitnessed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(admission, "MAX_UNWITNESSED_COMMITS", 1)
     org = InMemoryOrg()
     org.release(witness="")
@@ -176,17 +184,19 @@ def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyP
         ("alice", {"checks": " ".join(f"check{number}" for number in range(500))}, "statement.too_large"),
     ],
 )
-def test_an_approval_is_taken_only_if_it_can_count(by: str, changes: dict[str, Any], expected: str) -> None:
+def test_an_approval_is_admitted_only_if_it_can_count_toward_the_quorum(
+    by: str, changes: dict[str, Any], expected: str
+) -> None:
     org = org_releasing(quorum=TWO_AND_A_SCAN)
     assert approves(org, org.submit_request("dan"), by, **changes) == expected
 
 
-def test_a_waived_check_is_not_needed() -> None:
+def test_an_approval_without_a_waived_check_is_admitted() -> None:
     org = org_releasing(quorum=TWO_AND_A_SCAN, waivable=names("scan"))
     assert approves(org, org.submit_request(waivers=names("scan")), "carol") == OK
 
 
-def test_a_second_approval_must_add_something() -> None:
+def test_a_second_approval_by_a_signer_is_refused_unless_it_upgrades_a_passkey_approval() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     answers = []
@@ -209,7 +219,7 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
     ] == ["ceremony.full", OK, OK]
 
 
-def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None:
+def test_an_approval_after_the_timeout_is_refused_even_before_the_abort_is_logged() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     org.now += 3 * DAY - TICK
@@ -230,12 +240,12 @@ def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
     assert (rejects(org, asked, "carol"), approves(org, asked, "dan")) == (OK, "ceremony.vetoed")
 
 
-def test_a_wrong_clock_stops_no_veto() -> None:
+def test_a_veto_dated_in_the_future_is_still_admitted() -> None:
     org = InMemoryOrg()
     assert attempt(org, org.submit, rejection("carol", org.submit_request(), START + DAY, ROLES)) == OK
 
 
-def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
+def test_a_passkey_can_veto_but_not_approve_a_break_glass_request() -> None:
     org = InMemoryOrg()
     asked = org.submit_request(action="break-glass")
     assert (approves(org, asked, "bob/phone"), rejects(org, asked, "bob/phone")) == (
@@ -244,7 +254,7 @@ def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
     )
 
 
-def test_a_statement_in_anothers_name_is_refused() -> None:
+def test_a_statement_with_the_wrong_signer_or_for_an_unknown_request_is_refused() -> None:
     org = InMemoryOrg()
     assert attempt(org, org.submit, sign(org.draft("alice"), "rita")) == "statement.signature"
     assert approves(org, org.draft(), "alice") == "ceremony.unknown"

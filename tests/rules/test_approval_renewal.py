@@ -82,7 +82,7 @@ def test_a_request_that_differs_gets_no_renewal(change: Callable[[Request], dict
 
 
 @pytest.mark.parametrize("ender", ["rita", "carol"], ids=["cancellation", "veto"])
-def test_any_other_ending_uses_up_the_approval(ender: str) -> None:
+def test_an_approval_cannot_be_renewed_after_a_cancellation_or_veto(ender: str) -> None:
     org = InMemoryOrg()
     request, original = interrupt(org)
     org.reject(org.resume(request), ender)
@@ -90,7 +90,7 @@ def test_any_other_ending_uses_up_the_approval(ender: str) -> None:
     assert renewal_error(org, org.resume(request), original) == "request"
 
 
-def test_a_veto_of_another_request_for_the_version_uses_up_the_approval() -> None:
+def test_a_veto_of_another_request_for_the_version_prevents_renewal() -> None:
     org = InMemoryOrg()
     request, original = interrupt(org)
     resumed = org.resume(request)
@@ -158,7 +158,7 @@ def without_dans_key(good_until: str) -> dict[str, Any]:
     return {"signers": signers, "revoked_keys": (RevokedKey(id=key("dan").id, good_until=good_until),)}
 
 
-def test_nothing_is_renewed_after_a_policy_made_a_release_of_the_product_void() -> None:
+def test_no_approval_is_renewed_after_a_policy_invalidated_a_release_of_the_product() -> None:
     org = InMemoryOrg()
     good_until = org.state.witness_state.head
     org.release("0.8", by="bob dan")
@@ -170,7 +170,9 @@ def test_nothing_is_renewed_after_a_policy_made_a_release_of_the_product_void() 
 
 
 @pytest.mark.parametrize("action", ["revoke", "hold"])
-def test_nothing_is_renewed_after_a_release_of_the_product_was_stopped(action: str) -> None:
+def test_no_approval_is_renewed_after_a_release_of_the_product_was_revoked_or_put_on_hold(
+    action: str,
+) -> None:
     org = InMemoryOrg()
     org.release("0.9", artifacts=(subject(content=b"old"),))
     request, original = interrupt(org)
@@ -178,7 +180,7 @@ def test_nothing_is_renewed_after_a_release_of_the_product_was_stopped(action: s
     assert renewal_error(org, org.resume(request), original) == "baseline"
 
 
-def test_a_revoked_key_that_makes_no_release_void_does_not_prevent_renewal() -> None:
+def test_a_revoked_key_that_invalidates_no_release_does_not_prevent_renewal() -> None:
     org = InMemoryOrg()
     org.release("0.8", by="bob dan")
     good_until = org.state.witness_state.head
@@ -187,7 +189,7 @@ def test_a_revoked_key_that_makes_no_release_void_does_not_prevent_renewal() -> 
     assert approves(org, org.resume(request), "alice", "engineering", notes={"renews": original}) == OK
 
 
-def test_the_approval_of_a_revocation_is_renewed_although_a_release_became_void() -> None:
+def test_the_approval_of_a_revocation_is_renewed_although_a_release_became_invalid() -> None:
     org = InMemoryOrg()
     good_until = org.state.witness_state.head
     org.release(by="bob dan")
@@ -207,7 +209,9 @@ def test_the_approval_of_a_revocation_is_renewed_although_a_release_became_void(
     ],
     ids=["a role that the old policy did not give", "a check", "findings", "original"],
 )
-def test_a_renewal_says_no_more_than_its_original(roles: str, checks: str, notes: dict[str, str]) -> None:
+def test_a_renewal_cannot_add_roles_or_checks_or_change_the_findings(
+    roles: str, checks: str, notes: dict[str, str]
+) -> None:
     org = InMemoryOrg()
     request, original = interrupt(org, signers=(signer("alice", ROLES), *POLICY.signers[1:]))
     resumed, notes = org.resume(request), {"renews": original} | notes
@@ -217,7 +221,9 @@ def test_a_renewal_says_no_more_than_its_original(roles: str, checks: str, notes
 @pytest.mark.parametrize(
     ("action", "is_resumable"), [("revoke", True), ("hold", False), ("break-glass", False)]
 )
-def test_a_temporary_action_is_never_resumed(action: str, is_resumable: bool) -> None:
+def test_an_interrupted_hold_or_break_glass_request_cannot_be_resumed(
+    action: str, is_resumable: bool
+) -> None:
     org = InMemoryOrg()
     org.release()
     request = org.submit_request("rita", action, "2.0" if action == "break-glass" else "1.0")
@@ -239,14 +245,16 @@ def test_a_temporary_action_is_never_resumed(action: str, is_resumable: bool) ->
     ],
     ids=["blocked key", "replaced key", "later cancellation", "deadline"],
 )
-def test_a_request_stops_being_resumable(event: Callable[[InMemoryOrg], object]) -> None:
+def test_a_request_is_no_longer_resumable_after_events_such_as_a_block_of_its_requester(
+    event: Callable[[InMemoryOrg], object],
+) -> None:
     org = InMemoryOrg()
     interrupt(org)
     event(org)
     assert backlog_of(org) == [[], [], []]
 
 
-def test_the_state_forgets_interrupted_requests_after_their_deadlines() -> None:
+def test_the_state_forgets_interrupted_requests_after_their_timeout() -> None:
     org = InMemoryOrg()
     interrupt(org)
     org.wait(3 * DAY)

@@ -177,7 +177,7 @@ def test_a_blocked_key_in_the_quorum_stops_delivery() -> None:
     assert status(org, request) == "paused blocked-key"
 
 
-def test_blocking_a_key_cancels_its_go_ahead_but_not_that_of_a_spare_key() -> None:
+def test_blocking_a_key_cancels_its_go_ahead_but_a_spare_key_can_give_another() -> None:
     org = publishing_org(manual=True)
     request = org.release()
     publish(org, request, "dan")

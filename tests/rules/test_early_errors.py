@@ -34,7 +34,7 @@ def test_a_decision_must_name_its_request_by_a_well_formed_digest() -> None:
     assert answer(find_decided_request, payload.replace(request.digest.encode(), b"../other")) == MALFORMED
 
 
-def test_nobody_reports_on_a_break_glass_that_is_still_open() -> None:
+def test_an_incident_report_for_an_open_break_glass_request_is_refused() -> None:
     org = InMemoryOrg()
     request = org.submit_request(action="break-glass")
     assert declares(org, Report, "alice", request=request.digest, text=FOREIGN) == "report.needless"
@@ -77,7 +77,7 @@ def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a
 
 
 @pytest.mark.parametrize(("previous", "counted"), [(None, 1), (FOREIGN, 0)])
-def test_a_note_counts_only_if_it_names_no_previous_entry(previous: str | None, counted: int) -> None:
+def test_a_note_entry_that_names_a_previous_entry_is_ignored(previous: str | None, counted: int) -> None:
     org = InMemoryOrg()
     request = org.submit_request()
     reminder = Reminder(signer="rita", signed_at=org.now, request=request.digest)

@@ -22,7 +22,9 @@ from tests.rules.submission_helpers import declares
         ("rita", [4, 5, 6], "extension.too_many"),
     ],
 )
-def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[int], expected: str) -> None:
+def test_only_the_requester_can_extend_a_timeout_a_limited_number_of_times_up_to_the_expiry(
+    by: str, days: list[int], expected: str
+) -> None:
     org = InMemoryOrg()
     asked = org.submit_request("ci", on_behalf_of="rita")
     answers = [
@@ -31,7 +33,7 @@ def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[
     assert answers == [OK] * (len(days) - 1) + [expected]
 
 
-def test_an_extension_moves_the_end_and_revives_nothing() -> None:
+def test_an_extension_postpones_the_timeout_but_cannot_revive_an_expired_request() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     org.declare(Extension, "rita", request=asked.digest, deadline=org.now + 4 * DAY)
@@ -45,7 +47,7 @@ def test_an_extension_moves_the_end_and_revives_nothing() -> None:
     assert org.ceremony_state_of(asked).ending is EndReason.EXPIRED
 
 
-def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
+def test_reminders_are_limited_to_one_per_hour_and_ten_per_signer() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     for _ in range(10):
@@ -58,7 +60,7 @@ def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
     assert declares(org, Reminder, "dan", request=org.approve(asked).digest) == "ceremony.committed"
 
 
-def test_persons_report_on_a_break_glass_a_few_times_and_under_any_later_policy() -> None:
+def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_change() -> None:
     org = InMemoryOrg()
     plain, urgent = org.release(), org.release("2.0", "break-glass")
     org.change()

@@ -26,7 +26,7 @@ def org_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
         (2, ("product", "engineering"), "", "pia"),
     ],
 )
-def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
+def test_passkey_approvers_are_notified_after_an_agent_approval_or_if_no_agent_is_invited(
     engineers: int, turns: tuple[str, ...], approved: str, asked: str
 ) -> None:
     org = org_of(engineers, turns)
@@ -34,7 +34,7 @@ def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
     assert approvers_to_notify(ceremony_state, org.state) == set(asked.split())
 
 
-def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:
+def test_the_approval_page_url_is_found_only_for_a_signer_with_an_unblocked_passkey() -> None:
     org = org_of(1)
     ceremony_state = org.ceremony_state_of(org.submit_request())
     page = "https://approve.acme.example"

@@ -62,7 +62,7 @@ def agent(label: str) -> dict[str, Any]:
         ("erin agent/p256 code", "erin agent/p256 code", "enrollment.agent_key"),
     ],
 )
-def test_all_keys_of_an_enrollment_sign_it(keys: str, by: str, expected: str) -> None:
+def test_an_enrollment_must_be_signed_by_every_key_that_it_lists(keys: str, by: str, expected: str) -> None:
     own, agents, voucher = keys.split()
     enrollment = Enrollment(
         organisation="acme",
@@ -75,7 +75,7 @@ def test_all_keys_of_an_enrollment_sign_it(keys: str, by: str, expected: str) ->
 
 
 @pytest.mark.parametrize(("size", "expected"), [(4096, "format.unknown"), (4097, "statement.too_large")])
-def test_only_four_kibibytes_of_an_enrollment_are_read(size: int, expected: str) -> None:
+def test_an_enrollment_over_4_kib_is_refused_before_it_is_parsed(size: int, expected: str) -> None:
     assert answer(open_enrollment, sign_payload(b"{}".ljust(size), secret("erin"))) == expected
 
 
@@ -130,14 +130,14 @@ def test_only_four_kibibytes_of_an_enrollment_are_read(size: int, expected: str)
         ({"by": "alice dan"}, "proposal.unsigned"),
     ],
 )
-def test_a_proposal_is_adopted_only_if_work_can_go_on_under_it(
+def test_a_valid_proposal_is_adopted_and_each_stale_or_unusable_one_gets_its_error_code(
     changes: dict[str, Any], expected: str
 ) -> None:
     org = InMemoryOrg()
     assert attempt(org, org.change, **changes) == expected
 
 
-def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
+def test_the_first_policy_needs_a_valid_first_root_and_the_signatures_of_all_administrators() -> None:
     state_machine = CoordinatorStateMachine(None, MemoryStore(), at=START)
     assert awaited_signers(first_proposal(by="alice bob dan"), None) == ("carol",)
     assert answer(state_machine.adopt_policy, first_proposal(by="alice bob")) == "proposal.unsigned"
@@ -152,7 +152,7 @@ def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
     )
 
 
-def test_the_old_root_signs_a_new_one_and_the_new_one_signs_the_policy() -> None:
+def test_a_root_change_needs_a_quorum_of_both_the_old_and_the_new_administrators() -> None:
     org = InMemoryOrg()
     proposal = org.propose("", replace(ROOT, signers=(ROOT.signers[0], signer("dan", "root"))))
     for label, awaited in ("alice", ("bob", "carol", "dan")), ("dan", ("bob", "carol")), ("carol", ()):
@@ -162,7 +162,7 @@ def test_the_old_root_signs_a_new_one_and_the_new_one_signs_the_policy() -> None
     assert attempt(org, org.adopt, proposal) == OK
 
 
-def test_nobody_spoils_or_pads_the_signatures_of_others() -> None:
+def test_merging_proposals_keeps_valid_signatures_and_drops_invalid_ones() -> None:
     org = InMemoryOrg()
     kept = org.propose("alice")
     false = sign(POLICY, "alice bob dan").signatures
@@ -176,7 +176,7 @@ def test_nobody_spoils_or_pads_the_signatures_of_others() -> None:
     assert answer(reread, replace(kept, policy_signatures=false * 2)) == MALFORMED
 
 
-def test_a_blocked_key_still_counts_for_the_root() -> None:
+def test_a_blocked_key_still_counts_toward_the_administrator_quorum() -> None:
     org = InMemoryOrg()
     proposal = org.propose("alice carol")
     org.block("carol", "dan rita")
@@ -262,7 +262,7 @@ def test_a_policy_cannot_unblock_a_key_before_it_is_blocked() -> None:
     assert attempt(org, org.change, notes=notes) == "proposal.unblocks"
 
 
-def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy() -> None:
+def test_a_proposal_may_predate_the_last_release_but_not_the_last_policy() -> None:
     org = InMemoryOrg()
     org.release()
     assert attempt(org, org.change, seen=FIRST_HEAD) == OK
@@ -282,7 +282,9 @@ def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy
         (slice(2, 3), "proposal.inherited"),
     ],
 )
-def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: slice, expected: str) -> None:
+def test_a_new_log_must_inherit_all_revocations_and_all_outcomes_since_the_last_policy(
+    kept: slice, expected: str
+) -> None:
     org = InMemoryOrg()
     org.release()
     org.release(action="revoke")

@@ -46,7 +46,9 @@ def act(org: InMemoryOrg, chance: Random) -> None:
 @pytest.mark.slow
 @pytest.mark.exploration
 @pytest.mark.parametrize("seed", range(2))
-def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(seed: int) -> None:
+def test_random_histories_leave_no_overdue_request_and_no_version_valid_with_two_sets_of_files(
+    seed: int,
+) -> None:
     org, chance = InMemoryOrg(), Random(seed)
     for _ in range(200):
         org.wait(MINUTE)

@@ -62,7 +62,7 @@ def revoke_key(org: InMemoryOrg, label: str, good_until: str) -> None:
         ("break-glass hold", 2, Validity.HELD),
     ],
 )
-def test_a_release_stands_as_the_verifier_says_also_in_a_new_log(
+def test_release_validity_matches_the_verifier_before_and_after_a_new_log(
     actions: str, days: int, expected: Validity
 ) -> None:
     org = InMemoryOrg()
@@ -73,7 +73,7 @@ def test_a_release_stands_as_the_verifier_says_also_in_a_new_log(
     assert condition(org, first) is expected
 
 
-def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> None:
+def test_a_hold_covers_releases_of_the_product_with_the_same_files_unless_they_lift_it() -> None:
     org = InMemoryOrg()
     org.release()
     twin, gadget = org.release("2.0", artifacts=(subject(),)), org.release(product="gadget")
@@ -94,7 +94,9 @@ def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> N
 @pytest.mark.parametrize(
     ("stolen", "new_log"), [(label, when) for label in ("dan", "rita", "alice/witness") for when in range(4)]
 )
-def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log: int) -> None:
+def test_a_revoked_key_invalidates_only_releases_that_depended_on_it_after_the_theft(
+    stolen: str, new_log: int
+) -> None:
     org = InMemoryOrg()
 
     def perhaps_lose_the_log(moment: int) -> None:
@@ -119,7 +121,7 @@ def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log
     )
 
 
-def test_a_break_glass_lapses_with_the_role_of_its_approver() -> None:
+def test_a_break_glass_release_expires_when_its_approver_is_removed() -> None:
     org = InMemoryOrg()
     asked = org.release(action="break-glass")
     org.change(signers=tuple(member for member in POLICY.signers if member.name != "carol"))
@@ -134,7 +136,7 @@ def test_a_release_that_a_new_log_dropped_is_unlisted() -> None:
     assert condition(org, asked) is Validity.UNLISTED
 
 
-def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
+def test_a_commit_awaits_a_witness_until_the_request_timeout_and_is_then_unwitnessed() -> None:
     org = InMemoryOrg()
     ceremony_state = org.ceremony_state_of(org.release(witness=""))
     found = [
@@ -144,7 +146,7 @@ def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
     assert found == [Validity.AWAITS_WITNESS, Validity.UNWITNESSED]
 
 
-def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> None:
+def test_verifying_without_local_files_detects_a_hold_on_another_version_with_the_same_files() -> None:
     org = InMemoryOrg()
     org.release()
     twin = org.release("2.0", artifacts=(subject(),))

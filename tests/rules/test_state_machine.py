@@ -24,7 +24,7 @@ def written(org: InMemoryOrg, start: int = 0) -> str:
     return " ".join(stored.entry.type for stored in org.store.entries[start:])
 
 
-def test_a_status_follows_each_policy_each_commit_and_each_quiet_day() -> None:
+def test_a_status_entry_is_logged_after_each_policy_each_commit_and_each_idle_day() -> None:
     org = InMemoryOrg()
     org.release()
     assert written(org) == "policy status statement statement statement commit status note"
@@ -58,7 +58,7 @@ def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
     assert written == [1, 2, 2]
 
 
-def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
+def test_resubmitting_a_statement_logs_nothing_even_after_its_request_has_ended() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     envelope = approval("carol", asked, org.now, ROLES)
@@ -73,7 +73,7 @@ def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
     )
 
 
-def test_the_instant_has_milliseconds_and_never_goes_back() -> None:
+def test_the_state_machine_time_is_truncated_to_milliseconds_and_never_goes_backward() -> None:
     org = InMemoryOrg()
     assert CoordinatorStateMachine(org.state, org.store, at=START - DAY).at == START
     assert (
@@ -82,7 +82,7 @@ def test_the_instant_has_milliseconds_and_never_goes_back() -> None:
     )
 
 
-def test_nothing_is_written_before_the_founding() -> None:
+def test_nothing_is_logged_before_the_first_policy() -> None:
     state_machine = CoordinatorStateMachine(None, store := MemoryStore(), at=START)
     state_machine.process_timers()
     assert (
@@ -107,7 +107,7 @@ def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> Non
     assert len(verified) == 4
 
 
-def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
+def test_an_approval_short_of_the_quorum_triggers_no_full_tally_and_no_search_of_old_entries(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     org, asked_for, find = InMemoryOrg(), [], MemoryStore.find

@@ -110,7 +110,9 @@ def test_every_pattern_must_match_a_file(target: Target, version: str, files: st
         (replace(WHEELS, product="gadget"), "release", OK),
     ],
 )
-def test_only_the_targets_that_would_get_the_files_count(target: Target, action: str, expected: str) -> None:
+def test_required_files_are_checked_only_for_targets_that_would_receive_the_release(
+    target: Target, action: str, expected: str
+) -> None:
     org = InMemoryOrg()
     org.release()
     org.change(**with_targets(target))
@@ -125,7 +127,7 @@ def test_a_break_glass_release_can_be_ratified_although_it_lacks_a_file() -> Non
     assert asks(org) == OK
 
 
-def test_unreadable_settings_are_left_to_another_check() -> None:
+def test_the_target_file_check_is_skipped_under_unreadable_settings() -> None:
     org = InMemoryOrg()
     assert (
         answer(check_target_files, org.draft(), Unreadable(code="policy.unreadable", detail=""), org.store)
@@ -137,7 +139,9 @@ def test_unreadable_settings_are_left_to_another_check() -> None:
     ("target", "action", "expected"),
     [(PYPI, "release", "delivery.deadline"), (MONITORED, "release", OK), (PYPI, "revoke", OK)],
 )
-def test_a_deadline_must_leave_time_for_the_publisher(target: Target, action: str, expected: str) -> None:
+def test_a_request_timeout_must_leave_time_for_the_publisher(
+    target: Target, action: str, expected: str
+) -> None:
     org = InMemoryOrg(**with_targets(target))
     if action == "revoke":
         org.release()

@@ -36,7 +36,7 @@ ALL = {"quorum": (need("engineering", 2), need("security", 2))}
         ({}, "!carol !dan", EndReason.VOID),
     ],
 )
-def test_a_ceremony_ends_as_soon_as_its_end_is_certain(
+def test_a_request_ends_as_soon_as_approvals_rejections_or_blocks_decide_its_outcome(
     rule: dict[str, Any], acts: str, expected: EndReason | None
 ) -> None:
     org = org_releasing(**rule)
@@ -49,7 +49,7 @@ def test_a_ceremony_ends_as_soon_as_its_end_is_certain(
     assert org.ceremony_state_of(asked).ending is expected
 
 
-def test_a_request_expires_at_its_deadline_or_with_the_policy() -> None:
+def test_a_request_timeout_occurs_at_its_deadline_or_when_the_policy_expires() -> None:
     for org, end in (
         (InMemoryOrg(), START + MINUTE + 3 * DAY),
         (InMemoryOrg(expires=START + HOUR), START + HOUR),
@@ -64,7 +64,7 @@ def test_a_request_expires_at_its_deadline_or_with_the_policy() -> None:
         )
 
 
-def test_approvals_that_a_coordinator_took_after_the_deadline_commit_nothing() -> None:
+def test_an_approval_logged_after_the_timeout_does_not_approve_the_request() -> None:
     org = InMemoryOrg()
     asked = org.approve(org.submit_request(), "alice")
     org.now += 3 * DAY
@@ -98,7 +98,7 @@ def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None
     assert org.ceremony_state_of(asked).ending is EndReason.SUPERSEDED
 
 
-def test_the_veto_window_runs_from_the_quorum_and_no_further_approval_moves_it() -> None:
+def test_the_break_glass_veto_window_starts_at_the_quorum_and_later_approvals_do_not_move_it() -> None:
     org = InMemoryOrg()
     asked = org.approve(org.submit_request(action="break-glass"), "alice")
     org.wait(HOUR)
@@ -112,14 +112,14 @@ def test_the_veto_window_runs_from_the_quorum_and_no_further_approval_moves_it()
     assert org.ceremony_state_of(asked).is_committed
 
 
-def test_the_window_ends_once_nobody_is_left_who_could_veto() -> None:
+def test_the_break_glass_veto_window_ends_early_once_nobody_is_left_who_could_veto() -> None:
     org = InMemoryOrg()
     asked = org.approve(org.submit_request("bob", "break-glass"))
     assert org.ceremony_state_of(asked).ending is None
     assert org.ceremony_state_of(org.approve(asked, "dan")).is_committed
 
 
-def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
+def test_the_break_glass_veto_window_restarts_when_a_quorum_lost_to_a_key_block_is_regained() -> None:
     org = InMemoryOrg()
     asked = org.approve(org.submit_request(action="break-glass"))
     org.block("carol", "carol")
@@ -128,7 +128,7 @@ def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
     assert next_timer_at(org.state) == org.now + WINDOW
 
 
-def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
+def test_the_break_glass_veto_window_may_outlast_the_timeout_but_not_the_request_expiry() -> None:
     org = InMemoryOrg()
     notes = RequestNotes(deadline=START + HOUR).to_json()
     vetoed, kept = (
@@ -148,7 +148,7 @@ def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
     ]
 
 
-def test_roles_are_invited_in_turn_but_in_an_emergency_all_at_once() -> None:
+def test_roles_are_invited_in_approval_order_but_all_at_once_for_break_glass() -> None:
     org = org_with(turns=("absent", "engineering", "security"))
     asked, urgent = org.submit_request(), org.submit_request(action="break-glass", version="2")
     engineers, security = ("alice", "bob"), ("carol", "dan")
@@ -169,7 +169,7 @@ def test_roles_are_invited_in_turn_but_in_an_emergency_all_at_once() -> None:
     assert invited_approvers(org.ceremony_state_of(asked), org.state) == {"engineering": (), "security": ()}
 
 
-def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
+def test_a_signer_with_a_blocked_key_stays_a_pending_approver_only_with_another_key() -> None:
     org = InMemoryOrg()
     asked = org.approve(org.submit_request(), "dan")
     org.block("dan", "dan")
@@ -180,6 +180,6 @@ def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
 
 
 @pytest.mark.parametrize(("by", "objectors"), [("carol", {"carol"}), ("rita", set())])
-def test_a_requester_who_cancels_is_no_objector(by: str, objectors: set[str]) -> None:
+def test_a_requester_who_cancels_is_not_listed_as_an_objector(by: str, objectors: set[str]) -> None:
     org = InMemoryOrg()
     assert org.ceremony_state_of(org.reject(org.submit_request(), by)).objectors == objectors

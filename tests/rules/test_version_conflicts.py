@@ -48,7 +48,9 @@ def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
         ("release", "revoke 2.0 same", "release.unknown"),
     ],
 )
-def test_what_may_be_asked_follows_from_what_was_approved(before: str, asked: str, expected: str) -> None:
+def test_a_request_that_conflicts_with_earlier_approvals_of_its_version_is_refused(
+    before: str, asked: str, expected: str
+) -> None:
     org = InMemoryOrg()
     done = [org.release(action=action) for action in before.split()]
     action, version, content, *lifts = asked.split()
@@ -60,7 +62,7 @@ def test_what_may_be_asked_follows_from_what_was_approved(before: str, asked: st
     )
 
 
-def test_a_version_keeps_its_spelling() -> None:
+def test_a_version_that_differs_from_a_released_one_only_in_case_is_refused() -> None:
     org = InMemoryOrg()
     other = org.submit_request("bob", version="1.0-RC1")
     org.release("1.0-rc1")
@@ -70,7 +72,7 @@ def test_a_version_keeps_its_spelling() -> None:
     )
 
 
-def test_a_revocation_of_shared_bytes_does_not_free_another_version_for_others() -> None:
+def test_revoking_shared_files_does_not_let_another_version_be_released_with_new_files() -> None:
     org = InMemoryOrg()
     org.release()
     org.release("2.0", artifacts=SAME)
@@ -86,7 +88,7 @@ def test_a_release_is_revoked_again_for_more_files_or_after_a_lift() -> None:
     assert asks(org, action="revoke") == OK
 
 
-def test_a_request_that_lifts_a_hold_outlives_it() -> None:
+def test_a_request_that_lifts_a_hold_can_still_be_approved_after_the_hold_expires() -> None:
     org = InMemoryOrg()
     org.release()
     lifts = lifting(org, org.release(action="hold"))
@@ -97,7 +99,7 @@ def test_a_request_that_lifts_a_hold_outlives_it() -> None:
     assert asks(org, lifts=lifts) == "request.already_approved"
 
 
-def test_after_a_loss_a_release_whose_entries_are_gone_is_revoked_by_its_version_alone() -> None:
+def test_a_release_whose_log_entries_were_lost_can_be_revoked_by_version_but_not_by_files() -> None:
     """Regression test: 95 revocations with 1,000 invented hashes each once filled the status file forever."""
     org = InMemoryOrg()
     org.change(log=witnessed_log(origin="log.acme.example/2"))
@@ -105,7 +107,7 @@ def test_after_a_loss_a_release_whose_entries_are_gone_is_revoked_by_its_version
     assert asks(org, action="revoke", artifacts=()) == OK
 
 
-def test_a_release_that_no_witness_saw_in_time_is_asked_for_again() -> None:
+def test_an_unwitnessed_release_can_be_requested_again_after_its_timeout() -> None:
     org = InMemoryOrg()
     org.release(witness="")
     assert asks(org, "bob") == "request.already_approved"
@@ -125,7 +127,7 @@ def test_break_glass_has_a_quota_for_each_product_and_quarter() -> None:
     assert asks(org, action="break-glass", version="3") == OK
 
 
-def test_an_overdue_report_stops_the_next_break_glass() -> None:
+def test_an_overdue_incident_report_blocks_the_next_break_glass_request() -> None:
     org = InMemoryOrg()
     first = org.release(action="break-glass")
     assert asks(org, action="break-glass", version="2") == OK

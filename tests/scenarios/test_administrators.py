@@ -30,13 +30,13 @@ def after_the_founders_left() -> ExampleOrg:
     return acme
 
 
-def test_limit_two_of_three_lower_the_rule() -> None:
+def test_known_limit_two_of_three_administrators_can_lower_the_release_quorum() -> None:
     team = team_of_three()
     team.change("erin rae", rules=(rule("release", PAIR, "engineering", requester_counts=True),))
     assert answer(team, team.release("erin rae", "erin"), team.status()) == VERIFIED
 
 
-def test_limit_the_root_adds_a_product_that_one_person_approves() -> None:
+def test_known_limit_administrators_can_add_a_product_that_needs_only_one_approval() -> None:
     acme = ExampleOrg()
     weak = rule("release", [need("engineering")], "managers", products=names("gizmo"))
     acme.change(rules=(*FIRST.policy.rules, weak))
@@ -44,7 +44,7 @@ def test_limit_the_root_adds_a_product_that_one_person_approves() -> None:
     assert answer(acme, acme.release("alice")) == "quorum.short"
 
 
-def test_limit_the_root_revokes_a_key_for_all_time_and_can_undo_that() -> None:
+def test_known_limit_administrators_can_revoke_a_key_retroactively_and_undo_that() -> None:
     acme = ExampleOrg()
     bundle = acme.release()
     acme.change(signers=FIRST.signers_with(without="rita"), revoked_keys=revoked_keys("rita"))
@@ -53,7 +53,7 @@ def test_limit_the_root_revokes_a_key_for_all_time_and_can_undo_that() -> None:
     assert answer(acme, bundle, acme.status()) == VERIFIED
 
 
-def test_limit_a_removed_product_verifies_and_cannot_be_revoked() -> None:
+def test_known_limit_a_release_of_a_removed_product_verifies_and_cannot_be_revoked() -> None:
     acme = ExampleOrg()
     bundle = acme.release()
     acme.change(rules=tuple(replace(old, products=names("gadget")) for old in FIRST.policy.rules))
@@ -62,7 +62,7 @@ def test_limit_a_removed_product_verifies_and_cannot_be_revoked() -> None:
     assert {witness.error for witness in acme.witnesses} == {"request.invalid"}
 
 
-def test_limit_a_signed_draft_serves_on_a_fork_until_a_true_status() -> None:
+def test_known_limit_an_unadopted_policy_verifies_on_a_split_view_without_the_real_status_file() -> None:
     true, fork = ExampleOrg(), ExampleOrg()
     true.change()
     fork.change(rules=(rule("release", TWO, "managers"),))
@@ -71,21 +71,21 @@ def test_limit_a_signed_draft_serves_on_a_fork_until_a_true_status() -> None:
     assert answer(fork, bundle, true.status()) == "policy.fork"
 
 
-def test_limit_a_former_quorum_deceives_who_has_an_old_trust_file_and_no_status() -> None:
+def test_known_limit_a_former_quorum_deceives_a_consumer_with_an_old_trust_file_and_no_status() -> None:
     acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
     assert answer(acme, forged) == VERIFIED
     assert answer(acme, forged, acme.status()) == "release.unlisted"
     assert answer(acme, forged, oldest_policy=acme.log.governance.policy.digest) == "policy.too_old"
 
 
-def test_limit_the_previous_quorum_with_todays_witnesses_deceives_anybody() -> None:
+def test_known_limit_a_former_quorum_colluding_with_current_witnesses_deceives_any_consumer() -> None:
     acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
     today, padded = acme.log.governance, [Outcome(commit=read_file(forged, Bundle).entries[-1].digest)]
     status = forged_status(today, acme.now, "erin frank", padded)
     assert answer(acme, forged, status, root=today.root.digest) == VERIFIED
 
 
-def test_limit_a_retired_root_deceives_who_never_heard_of_the_next() -> None:
+def test_known_limit_a_retired_root_deceives_a_consumer_who_has_not_seen_the_new_root() -> None:
     acme = after_the_founders_left()
     today = acme.log.governance
     theirs = FIRST.next(

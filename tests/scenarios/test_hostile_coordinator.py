@@ -28,13 +28,13 @@ def test_witnesses_who_saw_a_veto_cosign_no_history_without_it() -> None:
     assert {witness.error for witness in acme.witnesses} == {"log.fork"}
 
 
-def test_a_policy_that_the_log_never_adopted_releases_nothing_there() -> None:
+def test_a_release_under_a_policy_that_the_log_never_adopted_is_not_witnessed() -> None:
     acme = ExampleOrg()
     acme.log.governance = FIRST.next(INITIAL_SIGNERS, rules=(rule("release", TWO, "managers"),))
     assert answer(acme, acme.release("alice carol")) == "log.witnesses"
 
 
-def test_an_entry_of_the_future_does_not_stop_the_log() -> None:
+def test_witnesses_refuse_a_future_dated_entry_and_still_cosign_the_honest_log() -> None:
     acme = ExampleOrg()
     true = acme.log.fork()
     acme.log.write("note", acme.now + 9999 * DAY)
@@ -44,7 +44,7 @@ def test_an_entry_of_the_future_does_not_stop_the_log() -> None:
     assert answer(acme, acme.release()) == VERIFIED
 
 
-def test_no_number_of_notes_stops_a_release(count: Callable[..., int]) -> None:
+def test_a_flood_of_note_entries_does_not_prevent_a_release(count: Callable[..., int]) -> None:
     acme = ExampleOrg()
     for number in range(count(500, deep=20_000)):
         acme.log.write("note", acme.now, body={"number": number})
@@ -65,7 +65,9 @@ def test_an_outdated_witness_stops_rather_than_skip_a_revocation(monkeypatch: py
 
 
 @pytest.mark.parametrize(("threshold", "heard"), [(1, VERIFIED), (2, "log.witnesses")])
-def test_limit_witnesses_on_a_fork_hide_a_veto_until_a_true_status(threshold: int, heard: str) -> None:
+def test_known_limit_a_witnessed_split_view_hides_a_veto_without_the_real_status_file(
+    threshold: int, heard: str
+) -> None:
     team = team_of_three(threshold)
     erin, sam, rae = team.witnesses
     asked = team.approve(team.submit_request("erin"), TEAM)
@@ -82,7 +84,7 @@ def test_limit_witnesses_on_a_fork_hide_a_veto_until_a_true_status(threshold: in
     assert answer(team, bundle, team.status()) == "release.unlisted"
 
 
-def test_limit_the_coordinator_hides_a_revocation_for_thirty_days() -> None:
+def test_known_limit_the_coordinator_can_hide_a_revocation_for_thirty_days() -> None:
     acme = ExampleOrg()
     bundle, outcomes = acme.release(), acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
@@ -93,7 +95,7 @@ def test_limit_the_coordinator_hides_a_revocation_for_thirty_days() -> None:
         assert answer(acme, bundle, acme.log.status_file(entry, outcomes, acme.now)) == heard
 
 
-def test_limit_the_coordinator_publishes_a_revocation_that_was_cancelled() -> None:
+def test_known_limit_the_coordinator_can_publish_a_canceled_revocation() -> None:
     acme = ExampleOrg()
     bundle, outcomes = acme.release(), acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)

@@ -41,7 +41,7 @@ def test_a_team_of_three_recovers_from_a_stolen_laptop_without_waiting() -> None
 
 
 @pytest.mark.parametrize(("threshold", "heard"), [(1, VERIFIED), (2, "log.witnesses")])
-def test_limit_stolen_witnesses_hide_their_removal_until_the_policy_expires(
+def test_known_limit_stolen_witness_keys_can_hide_their_removal_until_the_policy_expires(
     threshold: int, heard: str
 ) -> None:
     team = team_of_three(threshold)
@@ -58,7 +58,9 @@ def test_limit_stolen_witnesses_hide_their_removal_until_the_policy_expires(
 
 
 @pytest.mark.parametrize(("stolen", "heard"), [("alice", "request.expired"), ("alice carol", VERIFIED)])
-def test_limit_a_threshold_of_stolen_witnesses_completes_an_expired_request(stolen: str, heard: str) -> None:
+def test_known_limit_a_threshold_of_stolen_witness_keys_can_publish_a_request_after_its_timeout(
+    stolen: str, heard: str
+) -> None:
     acme = ExampleOrg()
     asked = acme.approve(acme.submit_request(), "alice bob carol dan")
     acme.log.commit(asked, acme.now)
@@ -68,7 +70,7 @@ def test_limit_a_threshold_of_stolen_witnesses_completes_an_expired_request(stol
     assert answer(acme, acme.log.bundle(asked)) == heard
 
 
-def test_limit_one_laptop_and_a_changed_page_fill_two_seats_but_not_three() -> None:
+def test_known_limit_a_stolen_laptop_and_a_tampered_passkey_page_give_two_approvals_but_not_three() -> None:
     team = team_of_three()
     bundle = team.release(TEAM, "erin")
     team.release("sam erin/phone", "sam", "revoke")
@@ -76,7 +78,7 @@ def test_limit_one_laptop_and_a_changed_page_fill_two_seats_but_not_three() -> N
     assert answer(team, team.release("sam erin/phone rae/phone", "sam")) == "quorum.short"
 
 
-def test_limit_two_laptops_and_a_changed_page_fill_any_rule_without_checks() -> None:
+def test_known_limit_two_stolen_laptops_and_a_tampered_passkey_page_meet_any_rule_without_checks() -> None:
     acme = ExampleOrg()
     acme.change(
         rules=(rule("release", (need("engineering", 3), need("security"), need("release")), "managers"),)

@@ -30,7 +30,7 @@ def asking(reason: Attachment, *evidence: Attachment) -> Statement:
     return request("rita", POLICY, START, notes=notes.to_json())
 
 
-def test_a_salt_hides_the_content_behind_its_digest() -> None:
+def test_the_same_content_with_different_salts_has_different_digests() -> None:
     one, other = (Attachment.of(b"yes", salt=bytes([byte]) * 16) for byte in (1, 2))
     assert (one.content, one.digest == other.digest) == (b"yes", False)
     with pytest.raises(ValueError, match="salt"):
@@ -58,10 +58,12 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
         (20, [16 << 20], "attachment.too_large"),
     ],
 )
-def test_texts_are_short_and_evidence_is_bounded(reason: int, evidence: list[int], expected: str) -> None:
+def test_a_reason_or_evidence_attachment_over_its_size_limit_is_refused(
+    reason: int, evidence: list[int], expected: str
+) -> None:
     attachments = [attached(size) for size in (reason, *evidence)]
     assert answer(check_attachments, asking(*attachments), attachments) == expected
 
 
-def test_nothing_comes_with_a_statement_that_does_not_name_it() -> None:
+def test_an_attachment_that_its_statement_does_not_reference_is_refused() -> None:
     assert answer(check_attachments, asking(attached(20)), [attached(21)]) == "attachment.unnamed"

@@ -17,14 +17,14 @@ BERLIN = ZoneInfo("Europe/Berlin")
     ("text", "written"),
     [("90s", "90s"), ("120s", "2m"), ("72h", "3d"), ("0d", "0s"), ("3bd", "3bd"), ("8bh", "8bh")],
 )
-def test_a_span_is_written_in_its_largest_unit(text: str, written: str) -> None:
+def test_a_duration_is_written_in_its_largest_exact_unit(text: str, written: str) -> None:
     assert write_duration(read_duration(text)) == written
 
 
 @pytest.mark.parametrize(
     "text", ["", "3", "-1d", "03d", "1.5h", "0bd", "3bm", "367d", "3d\n", "\u0663d", "9" * 30 + "s"]
 )
-def test_any_other_span_is_refused(text: str) -> None:
+def test_a_malformed_or_out_of_range_duration_is_refused(text: str) -> None:
     assert answer(read_duration, text) == MALFORMED
 
 
@@ -40,7 +40,9 @@ def test_any_other_span_is_refused(text: str) -> None:
         ("2027-03-26 12:00", "1bd", "2027-03-29 17:00"),
     ],
 )
-def test_working_time_passes_only_while_people_work(start: str, span: str, end: str) -> None:
+def test_a_timeout_in_business_time_skips_nonworking_hours_and_holidays(
+    start: str, span: str, end: str
+) -> None:
     starts, ends = (datetime.fromisoformat(text).replace(tzinfo=BERLIN) for text in (start, end))
     assert (
         add_duration(starts, read_duration(span), BusinessCalendar(holidays=("2027-01-06",)), BERLIN) == ends
@@ -48,7 +50,7 @@ def test_working_time_passes_only_while_people_work(start: str, span: str, end: 
 
 
 @pytest.mark.parametrize("span", ["300bd", "9999bh"])
-def test_working_time_is_looked_for_during_one_year(span: str) -> None:
+def test_a_timeout_in_business_time_that_ends_over_a_year_ahead_is_refused(span: str) -> None:
     start = datetime(2027, 1, 4, tzinfo=UTC)
     assert answer(add_duration, start, read_duration(span), BusinessCalendar(), UTC) == "request.working_time"
 
@@ -66,5 +68,5 @@ def test_working_time_is_looked_for_during_one_year(span: str) -> None:
         ({"holidays": ("20270101",)}, MALFORMED),
     ],
 )
-def test_a_calendar_has_working_time(changes: dict[str, Any], expected: str) -> None:
+def test_a_calendar_with_invalid_settings_is_refused(changes: dict[str, Any], expected: str) -> None:
     assert answer(reread, BusinessCalendar(**changes)) == expected

@@ -14,7 +14,7 @@ def read_settings(url: str) -> PolicySettings:
     return PolicySettings.read(FieldReader({**PolicySettings().to_json(), "status_url": url}))
 
 
-def test_a_target_without_a_publisher_adds_none() -> None:
+def test_a_target_without_a_publisher_adds_nothing_to_the_set_of_publishers() -> None:
     targets = PYPI, replace(PYPI, name="manual-upload", publisher=None)
     assert PolicySettings(targets=targets).publishers == {PYPI.publisher}
 

@@ -27,7 +27,9 @@ NAMES = {
 @pytest.mark.parametrize(
     ("name", "expected"), [(name, code) for code, names in NAMES.items() for name in names]
 )
-def test_a_name_is_no_code_and_hides_nothing(name: str, expected: str) -> None:
+def test_file_names_that_could_inject_commands_or_hide_characters_are_refused(
+    name: str, expected: str
+) -> None:
     assert answer(check_names, [name]) == expected
 
 
@@ -35,5 +37,5 @@ def test_a_name_is_no_code_and_hides_nothing(name: str, expected: str) -> None:
     ("names", "fit"),
     [("a/x b/x", True), ("a/x a/y", True), ("README readme", False), ("a/b/c A/b", False), ("a a/b", False)],
 )
-def test_all_files_fit_into_one_directory_on_any_system(names: str, *, fit: bool) -> None:
+def test_file_names_that_collide_by_case_or_with_a_directory_are_refused(names: str, *, fit: bool) -> None:
     assert answer(check_names, names.split()) == (OK if fit else "request.name_twice")

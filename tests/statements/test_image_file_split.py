@@ -15,7 +15,7 @@ def artifact(name: str, address: str = "") -> Subject:
     return Subject(name=name, digest=Sha256(sha256=bytes(32)), uri=f"oci://{address}" if address else None)
 
 
-def test_an_image_comes_before_its_platforms_and_nothing_else_below_it_is_one() -> None:
+def test_artifacts_are_split_into_images_with_their_platforms_and_ordinary_files() -> None:
     names = ("acme/widget", "acme/widget/tools")
     images = [artifact(f"{name}{end}", f"r.example/{name}:1") for name in names for end in ("", "/linux")]
     file = artifact("acme/widget/build-info.json")
@@ -28,12 +28,12 @@ def test_an_image_comes_before_its_platforms_and_nothing_else_below_it_is_one() 
 
 
 @pytest.mark.parametrize("end", ["", ":1.0", f":1.0@{DIGEST}", f"@{DIGEST}"])
-def test_a_pinned_address_has_the_digest_and_no_tag(end: str) -> None:
+def test_a_pinned_image_reference_has_the_digest_and_no_tag(end: str) -> None:
     for place in ("r.example/widget", "r.example:5000/widget"):
         assert images_in([artifact("widget", place + end)])[0].pinned == f"{place}@{DIGEST}"
 
 
-def test_platforms_are_named_below_their_image_and_no_name_misleads() -> None:
+def test_a_platform_name_may_be_nested_under_its_image_but_not_contain_shell_characters() -> None:
     check_artifact_names(
         [artifact("widget", "r.example/widget"), artifact("widget/linux", "r.example/widget")]
     )

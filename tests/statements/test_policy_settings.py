@@ -13,7 +13,7 @@ from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.kernel.results import MALFORMED, answer, reread
 
 
-def test_a_source_holds_for_its_own_product() -> None:
+def test_a_source_repository_applies_only_to_its_own_product() -> None:
     tags = "github.com/acme/widget@refs/tags/*"
     settings = reread(PolicySettings(sources=(SourceRepository(product="widget", repository=tags),)))
     assert (settings.source_of("widget"), settings.source_of("gadget")) == (tags, None)
@@ -24,17 +24,17 @@ def test_a_source_holds_for_its_own_product() -> None:
     "spelling",
     ["https://github.com/acme/widget", "github.com/acme/widget.git", "github.com/acme/widget@main"],
 )
-def test_a_source_has_one_spelling(spelling: str) -> None:
+def test_a_noncanonical_source_repository_is_refused(spelling: str) -> None:
     assert answer(reread, SourceRepository(product="widget", repository=spelling)) == MALFORMED
 
 
-def test_the_settings_say_which_job_asks_for_a_product_and_through_which_machine() -> None:
+def test_the_settings_give_the_trusted_ci_job_and_machine_signer_of_a_product() -> None:
     settings = reread(FakeOidcIssuer().settings())
     assert (settings.job_of("widget"), settings.job_of("gadget")) == (FakeOidcIssuer().job(), None)
     assert (FakeOidcIssuer().job().host, [*settings.job_machines]) == ("github.com", ["pipelines"])
 
 
-def test_settings_without_jobs_are_signed_as_before() -> None:
+def test_settings_without_ci_jobs_omit_the_jobs_and_accounts_fields() -> None:
     assert not {"jobs", "accounts"} & PolicySettings().to_json().keys()
 
 
@@ -46,7 +46,7 @@ def test_settings_without_jobs_are_signed_as_before() -> None:
         ("accounts", "number", "rita"),
     ],
 )
-def test_a_job_and_an_account_have_one_spelling(part: str, name: str, value: str) -> None:
+def test_a_malformed_ci_job_or_ci_account_is_refused(part: str, name: str, value: str) -> None:
     written: Any = FakeOidcIssuer().settings().to_json()
     written[part][0][name] = value
     assert answer(PolicySettings.read, FieldReader(written)) == MALFORMED

@@ -36,7 +36,7 @@ def pretend_size(org: InMemoryOrg, status_bytes: int) -> None:
     ("action", "version", "mib"),
     [("release", "2.0", 5), ("break-glass", "2.0", 5), ("hold", "1.0", 5.5), ("revoke", "1.0", 7)],
 )
-def test_a_request_is_refused_if_its_outcome_would_pass_the_limit(
+def test_a_request_is_refused_if_its_outcome_would_exceed_the_status_file_limit(
     action: str, version: str, mib: float
 ) -> None:
     org = InMemoryOrg()
@@ -49,7 +49,7 @@ def test_a_request_is_refused_if_its_outcome_would_pass_the_limit(
     assert org.state.status_bytes == mib * MIB
 
 
-def test_the_commit_that_takes_the_last_room_ends_the_open_releases_but_not_a_revocation() -> None:
+def test_a_commit_that_fills_the_status_file_ends_open_release_requests_but_not_revocations() -> None:
     org = InMemoryOrg()
     org.release()
     pretend_size(org, 5 * MIB - RELEASE_BYTES)
@@ -168,6 +168,6 @@ def test_the_roots_count_toward_the_size_of_a_bundle(monkeypatch: pytest.MonkeyP
     assert approves(org, asked, "alice") == "decision.no_room"
 
 
-def test_only_a_new_log_with_the_same_key_is_planned() -> None:
+def test_a_log_change_is_classified_as_planned_only_with_a_new_origin_and_the_same_key() -> None:
     logs = (POLICY.log, witnessed_log(origin="acme/2"), witnessed_log(origin="acme/2", by="log/2"))
     assert [is_planned_log(POLICY, replace(POLICY, log=log)) for log in logs] == [False, True, False]

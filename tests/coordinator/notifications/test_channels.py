@@ -81,7 +81,9 @@ def tls(tmp_path: Path) -> ssl.SSLContext:
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:Session.login_data")
 @pytest.mark.parametrize("security", ["starttls", "tls"])
-def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: ssl.SSLContext) -> None:
+def test_email_over_tls_needs_a_trusted_certificate_and_a_valid_login(
+    security: str, tmp_path: Path, tls: ssl.SSLContext
+) -> None:
     with mail_receiver(security, tls) as server:
         table = f'{MAIL}{LOGIN}server = "127.0.0.1:{server.port}"\nsecurity = "{security}"\n'
         assert "cannot be trusted" in failure_of(channel_of(tmp_path, table, "hunter2"))
@@ -96,7 +98,7 @@ def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: 
 
 
 @pytest.mark.slow
-def test_without_starttls_nothing_is_sent_and_no_servers_words_are_repeated(tmp_path: Path) -> None:
+def test_email_fails_without_starttls_support_and_errors_omit_the_smtp_response_text(tmp_path: Path) -> None:
     with mail_receiver() as server:
         table = f'{MAIL}server = "127.0.0.1:{server.port}"\n'
         assert "cannot send email" in failure_of(channel_of(tmp_path, table + 'security = "starttls"'))
@@ -106,12 +108,12 @@ def test_without_starttls_nothing_is_sent_and_no_servers_words_are_repeated(tmp_
     assert reason == "the SMTP server rejected alice's email with code 452"
 
 
-def test_a_mail_server_that_is_down_is_said_to_be(tmp_path: Path) -> None:
+def test_an_unreachable_smtp_server_is_reported_as_connection_refused(tmp_path: Path) -> None:
     channel = channel_of(tmp_path, f'{MAIL}server = "127.0.0.1:1"\nsecurity = "plain"')
     assert failure_of(channel) == "cannot send email (Connection refused)"
 
 
-def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> None:
+def test_an_smtp_challenge_with_invalid_base64_is_reported_as_an_invalid_response(tmp_path: Path) -> None:
     def answer(listener: socket.socket) -> None:
         with listener.accept()[0] as peer:
             peer.sendall(b"220 a\r\n250-a\r\n250 AUTH CRAM-MD5\r\n334 Y\r\n")
@@ -130,7 +132,7 @@ def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> N
         )
 
 
-def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path) -> None:
+def test_a_webhook_is_a_cloudevent_that_verifies_with_either_configured_secret(tmp_path: Path) -> None:
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, f'{WEBHOOK}url = "{receiver.url}"', "\n".join(SECRETS[:2]))
         channel.send(MESSAGE, at=datetime.now(UTC))
@@ -151,7 +153,9 @@ def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path
     assert (event.get_subject(), event.get_data()["recipient"]) == ("widget@1.0", "alice")
 
 
-def test_a_chat_gets_one_message_for_all_with_no_mention_and_nothing_to_press(tmp_path: Path) -> None:
+def test_slack_gets_one_message_for_all_recipients_with_escaped_mentions_and_no_buttons(
+    tmp_path: Path,
+) -> None:
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, SLACK, receiver.url)
         channel.send(MESSAGE, at=datetime.now(UTC))
@@ -167,7 +171,7 @@ def test_a_chat_gets_one_message_for_all_with_no_mention_and_nothing_to_press(tm
 
 
 @pytest.mark.parametrize("status", [307, 404, 429, 500, None])
-def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
+def test_delivery_fails_on_a_redirect_an_http_error_or_a_timeout_without_revealing_the_url(
     status: int | None, tmp_path: Path
 ) -> None:
     with web_receiver(status) as receiver:
@@ -192,7 +196,9 @@ def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
         (f'{SLACK}authorities = "secret"', "hunter2", "certificates"),
     ],
 )
-def test_a_mistake_is_named_without_the_secret(table: str, secret: str, said: str, tmp_path: Path) -> None:
+def test_invalid_channel_settings_are_reported_without_revealing_the_secret(
+    table: str, secret: str, said: str, tmp_path: Path
+) -> None:
     with pytest.raises(UserFacingError) as raised:
         channel_of(tmp_path, table, secret)
     assert said in raised.value.reason
@@ -200,7 +206,7 @@ def test_a_mistake_is_named_without_the_secret(table: str, secret: str, said: st
 
 
 @pytest.mark.slow
-def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: str) -> None:
+def test_a_channel_that_hangs_does_not_delay_other_channels(tmp_path: Path, database_url: str) -> None:
     stop, settings = threading.Event(), tmp_path / "coordinator.toml"
     with GrpcOrg(database_url) as served, mail_receiver() as mail:
         host = ServiceContext(served.writer, BundleWriter(served.writer, ()), settings)
@@ -224,7 +230,9 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
 
 
 @pytest.mark.slow
-def test_a_bundle_is_published_only_once_it_lies_in_every_place(tmp_path: Path) -> None:
+def test_a_bundle_is_published_only_once_it_is_witnessed_and_written_to_every_directory(
+    tmp_path: Path,
+) -> None:
     (tmp_path / "blocked").touch()
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         asked = served.approve(served.submit_request())

@@ -23,7 +23,7 @@ def approved(action: str = "release", **changes: Any) -> tuple[NotificationHarne
     return org, request
 
 
-def test_the_requester_hears_what_comes_next_and_then_hears_of_the_delivery_once() -> None:
+def test_the_requester_is_notified_of_a_planned_delivery_and_once_of_its_completion() -> None:
     org, request = approved(location="pypi:widget")
     assert "index (pypi:widget): pub will deliver it." in org.message("rita").notification.paragraphs[0]
     report(org, request, "started failed started")
@@ -42,7 +42,7 @@ def test_a_ratification_does_not_announce_the_same_delivery_again() -> None:
     assert list(org.told(MINUTE)) == ["Ratified: widget 1.0"]
 
 
-def test_approvers_are_asked_to_publish_when_the_two_hours_pass_without_any_entry() -> None:
+def test_approvers_are_asked_to_publish_if_no_delivery_starts_within_two_hours() -> None:
     org, request = approved()
     assert org.told(HOUR) == {}
     assert org.told(HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
@@ -62,7 +62,7 @@ def test_one_notification_covers_all_targets_that_wait_for_publish() -> None:
     assert [line.partition(":")[0] for line in lines] == ["index", "site"]
 
 
-def test_the_third_failure_asks_for_publish_and_whoever_ran_it_hears_the_result() -> None:
+def test_a_third_failed_delivery_prompts_for_publish_and_whoever_runs_it_is_told_the_result() -> None:
     org, request = approved()
     report(org, request, "started failed " * 3)
     assert org.told() == {"Delivery to index failed: widget 1.0": f"{APPROVERS} rita"}
@@ -73,7 +73,7 @@ def test_the_third_failure_asks_for_publish_and_whoever_ran_it_hears_the_result(
     assert org.told(MINUTE) == {"Delivery to index refused: widget 1.0": "bob rita"}
 
 
-def test_everybody_hears_once_that_a_revoked_release_was_not_withdrawn() -> None:
+def test_all_members_are_notified_once_that_a_revoked_release_was_not_withdrawn() -> None:
     org, request = approved()
     report(org, request, "started delivered")
     org.release(action="revoke")
@@ -92,7 +92,7 @@ def test_a_delivery_is_not_announced_while_the_release_is_on_hold() -> None:
 
 
 @pytest.mark.parametrize("is_revoked_first", [False, True])
-def test_everybody_hears_of_a_revoked_release_at_a_removed_target(is_revoked_first: bool) -> None:
+def test_all_members_are_notified_of_a_revoked_release_at_a_removed_target(is_revoked_first: bool) -> None:
     org, request = approved()
     report(org, request, "started delivered")
     steps: list[Callable[[], object]] = [

@@ -5,7 +5,7 @@ from tests.coordinator.notifications.harness import EVERYBODY, NotificationHarne
 from tests.harness.documents import DAY, MINUTE
 
 
-def test_newly_switched_on_it_tells_what_is_open_and_nothing_of_the_past() -> None:
+def test_a_newly_enabled_dispatcher_announces_open_requests_but_no_past_events() -> None:
     org = NotificationHarness(is_on=False)
     org.release()
     org.release(action="revoke")
@@ -18,7 +18,7 @@ def test_newly_switched_on_it_tells_what_is_open_and_nothing_of_the_past() -> No
     assert org.told() == {"Do not use widget 2.0": EVERYBODY}
 
 
-def test_a_full_mailbox_holds_up_no_other_and_a_restart_loses_and_doubles_nothing() -> None:
+def test_a_failed_recipient_blocks_no_others_and_is_notified_once_after_a_restart() -> None:
     org = NotificationHarness()
     org.inbox.full = {"bob"}
     org.submit_request()
@@ -30,7 +30,7 @@ def test_a_full_mailbox_holds_up_no_other_and_a_restart_loses_and_doubles_nothin
     assert not org.host.troubles
 
 
-def test_a_receiver_that_was_down_hears_what_is_true_now() -> None:
+def test_a_channel_that_recovers_from_an_outage_gets_only_the_current_status() -> None:
     org = NotificationHarness()
     org.inbox.is_down = True
     org.release()
@@ -41,7 +41,7 @@ def test_a_receiver_that_was_down_hears_what_is_true_now() -> None:
     assert org.told(2 * MINUTE) == {"Do not use widget 1.0": EVERYBODY}
 
 
-def test_after_a_week_it_gives_up() -> None:
+def test_an_undeliverable_notification_is_dropped_after_a_week() -> None:
     org = NotificationHarness()
     org.inbox.full = {"rita"}
     org.release()
@@ -64,7 +64,7 @@ def test_a_standby_sends_nothing_until_it_takes_over() -> None:
     assert org.told() == {"Please review widget 2.0": "alice bob carol dan"}
 
 
-def test_a_break_glass_goes_before_a_backlog() -> None:
+def test_a_break_glass_notification_is_sent_before_the_backlog() -> None:
     org = NotificationHarness()
     for version in ("1.0", "2.0"):
         org.submit_request(version=version)
@@ -73,7 +73,7 @@ def test_a_break_glass_goes_before_a_backlog() -> None:
     assert org.inbox.messages[0].release == "widget@3.0"
 
 
-def test_the_operator_learns_who_would_not_hear_of_a_break_glass() -> None:
+def test_the_operator_is_warned_of_members_whom_break_glass_notifications_cannot_reach() -> None:
     org = NotificationHarness()
     org.inbox.unknown |= {"dan"}
     org.told(MINUTE)

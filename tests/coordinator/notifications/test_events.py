@@ -27,7 +27,7 @@ IN_EVERYONE = tuple(replace(member, roles=member.roles | {"everyone"}) for membe
 WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 
-def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
+def test_approvers_are_notified_of_a_request_immediately_and_once_even_outside_business_hours() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT)
     org.submit_request()
     assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
@@ -36,7 +36,7 @@ def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
     assert org.told(HOUR) == {}
 
 
-def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_minute() -> None:
+def test_a_requester_who_can_approve_is_notified_if_they_have_not_approved_after_a_minute() -> None:
     org = NotificationHarness()
     org.release()
     org.submit_request("alice", "revoke")
@@ -45,7 +45,7 @@ def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_
     assert org.told(MINUTE) == {subject: "alice"}
 
 
-def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they_found() -> None:
+def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_warning_categories() -> None:
     org = NotificationHarness(signers=WITH_PHONE)
     asked = org.submit_request(notes=org.request_notes("LURE"))
     assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
@@ -68,7 +68,7 @@ def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they
     assert not message.command
 
 
-def test_a_phones_link_goes_nowhere_where_several_people_read() -> None:
+def test_a_shared_channel_gets_the_dashboard_link_instead_of_a_passkey_link() -> None:
     org = NotificationHarness()
     org.inbox.is_personal = False
     org.submit_request()
@@ -76,7 +76,7 @@ def test_a_phones_link_goes_nowhere_where_several_people_read() -> None:
     assert org.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
 
 
-def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
+def test_all_members_are_notified_of_each_step_of_a_break_glass_release_at_any_hour() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT, signers=WITH_PHONE)
     all_of_them = "alice audit bob carol dan erin rita"
     asked = org.submit_request(action="break-glass", notes=org.request_notes("LURE"))
@@ -107,7 +107,7 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
     }
 
 
-def test_approvers_are_reminded_of_a_ratification_before_the_release_expires() -> None:
+def test_approvers_are_reminded_to_ratify_before_a_break_glass_release_expires() -> None:
     org = NotificationHarness()
     org.release(action="break-glass")
     org.told(MINUTE)
@@ -120,7 +120,7 @@ def test_approvers_are_reminded_of_a_ratification_before_the_release_expires() -
     assert f"Reminder: {invitation}" in org.told(DAY + 13 * HOUR)
 
 
-def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
+def test_all_members_are_notified_of_a_break_glass_veto_and_of_a_ratification() -> None:
     org = NotificationHarness()
     org.reject(org.submit_request(action="break-glass"), "dan")
     assert org.told() == {"The break-glass release of widget 1.0 was rejected by dan": EVERYBODY}
@@ -130,7 +130,7 @@ def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
     assert org.told(5 * DAY) == {}
 
 
-def test_published_is_said_only_once_the_bundle_is_witnessed_and_in_its_places() -> None:
+def test_an_approval_is_announced_only_once_the_bundle_is_witnessed_and_published() -> None:
     org = NotificationHarness()
     org.approve(org.submit_request())
     assert org.told() == {}
@@ -142,7 +142,7 @@ def test_published_is_said_only_once_the_bundle_is_witnessed_and_in_its_places()
     assert org.told(MINUTE) == {"Approved: widget 1.0": "rita"}
 
 
-def test_published_is_never_said_together_with_do_not_use() -> None:
+def test_an_approval_is_not_announced_if_the_release_is_revoked_first() -> None:
     org = NotificationHarness()
     org.release()  # its witness came to revoke it
     assert org.told() == {}
@@ -152,7 +152,7 @@ def test_published_is_never_said_together_with_do_not_use() -> None:
     assert org.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
 
 
-def test_everybody_hears_of_a_hold_and_that_it_has_ended() -> None:
+def test_all_members_are_notified_when_a_hold_begins_and_ends() -> None:
     org = NotificationHarness(at=MONDAY)
     org.release()
     org.release(action="hold")
@@ -161,7 +161,7 @@ def test_everybody_hears_of_a_hold_and_that_it_has_ended() -> None:
     assert org.told(2 * DAY) == {"The hold on widget 1.0 has ended": EVERYBODY}
 
 
-def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None:
+def test_reminders_before_a_timeout_go_to_needed_approvers_during_business_hours() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT)
     org.approve(org.submit_request(), "alice")
     org.told()
@@ -174,7 +174,7 @@ def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None
     assert org.told(DAY) == {"widget 1.0 expired": "rita"}
 
 
-def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
+def test_a_manual_reminder_or_a_timeout_extension_notifies_the_pending_approvers() -> None:
     org = NotificationHarness(at=MONDAY)
     asked = org.approve(org.submit_request(), "alice")
     org.told()
@@ -196,14 +196,14 @@ def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
         (4 * 24, 6 * 24, None, [5 * 24, 6 * 24 - 2]),
     ],
 )
-def test_reminders_come_at_half_time_and_in_the_last_working_hours(
+def test_reminders_are_due_halfway_to_the_timeout_and_in_the_last_business_hours(
     start: int, end: int, calendar: BusinessCalendar | None, expected: list[int]
 ) -> None:
     times = reminder_times(MONDAY + start * HOUR, MONDAY + end * HOUR, calendar)
     assert times == [MONDAY + hours * HOUR for hours in expected]
 
 
-def test_the_root_hears_of_a_proposal_and_everybody_of_a_policy_and_of_a_block() -> None:
+def test_administrators_are_notified_of_proposals_and_all_members_of_policies_and_key_blocks() -> None:
     org = NotificationHarness()
     org.proposed = [org.propose("alice")]
     assert org.told(MINUTE) == {"Review a proposed policy for acme": "bob carol"}
@@ -213,7 +213,7 @@ def test_the_root_hears_of_a_proposal_and_everybody_of_a_policy_and_of_a_block()
     assert org.told() == {"A key that belongs to dan was blocked": EVERYBODY}
 
 
-def test_the_signers_of_a_proposal_hear_that_another_policy_made_it_stale() -> None:
+def test_the_signers_of_a_proposal_are_notified_when_another_policy_makes_it_stale() -> None:
     org = NotificationHarness()
     org.proposed = [org.propose("carol", expires=org.now + 9 * DAY), org.propose("alice")]
     org.told(MINUTE)
@@ -227,7 +227,7 @@ def test_the_signers_of_a_proposal_hear_that_another_policy_made_it_stale() -> N
     assert org.told(MINUTE) == {}
 
 
-def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
+def test_administrators_are_warned_during_business_hours_that_the_policy_will_expire() -> None:
     org = NotificationHarness(at=MONDAY, expires=MONDAY + 65 * DAY)
     expires = "The policy of acme expires on 27 Jan 2027"
     assert org.told(5 * DAY + HOUR) == {}
@@ -236,13 +236,13 @@ def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
     assert org.told(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
 
 
-def test_a_demo_says_so() -> None:
+def test_notifications_of_a_demo_organization_have_a_demo_prefix() -> None:
     org = NotificationHarness(notes=replace(SETTINGS, drill=True).to_json())
     org.submit_request()
     assert [*org.told()] == ["Demo: Please review widget 1.0"]
 
 
-def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not() -> None:
+def test_a_revocation_notice_names_the_status_file_and_the_signatures_to_remove() -> None:
     org = NotificationHarness(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
     org.release()
     org.release(action="revoke")
@@ -251,7 +251,7 @@ def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not
     assert ("status.json" in said, "Remove widget@1.0.signatures from" in said) == (True, True)
 
 
-def test_nobody_is_asked_to_decide_for_everyone() -> None:
+def test_a_review_notification_does_not_mention_the_everyone_role() -> None:
     org = NotificationHarness(
         rules=(rule("release", (need("everyone", 2),), REQUESTER_ROLES),), signers=IN_EVERYONE
     )
@@ -264,7 +264,7 @@ def test_nobody_is_asked_to_decide_for_everyone() -> None:
     )
 
 
-def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot_read() -> None:
+def test_break_glass_notifications_are_sent_even_under_unreadable_policy_settings() -> None:
     org = NotificationHarness()
     org.release("0.9", "break-glass")
     org.change_by_newer_version()
@@ -296,7 +296,7 @@ def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_req
     assert org.told(MINUTE) == {}
 
 
-def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
+def test_a_passkey_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
     org = NotificationHarness(
         signers=WITH_PHONE,
         rules=(rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),),
@@ -311,7 +311,7 @@ def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_i
     assert org.message("erin").link == org.phone_link(resumed.digest, "erin")
 
 
-def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_it() -> None:
+def test_the_person_who_started_a_ci_job_is_told_to_rerun_it_only_if_it_was_not_resumed() -> None:
     org = NotificationHarness(notes=FakeOidcIssuer().settings(machine="ci").to_json())
     first, _ = (org.submit_request("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
     org.told()

@@ -64,27 +64,27 @@ def published(size: int, root: str, lines: dict[str, str]) -> bytes:
 
 
 @pytest.mark.parametrize(("size", "root", "lines"), PUBLISHED)
-def test_published_checkpoints_open_with_the_published_key(
+def test_reference_checkpoints_verify_with_their_reference_key(
     size: int, root: str, lines: dict[str, str]
 ) -> None:
     note = published(size, root, lines)
     assert open_note(note, GO_NAME, [GO_KEY]) == Checkpoint(GO_ORIGIN, size, b64decode(root)).text
 
 
-def test_a_published_checkpoint_is_refused_with_another_size() -> None:
+def test_a_reference_checkpoint_with_an_altered_size_is_refused() -> None:
     size, root, lines = PUBLISHED[0]
     with refuses(ProofError, "signature of .* is invalid"):
         open_note(published(size + 1, root, lines), GO_NAME, [GO_KEY])
 
 
-def test_a_signed_checkpoint_opens_to_itself() -> None:
+def test_a_signed_checkpoint_verifies_and_parses_to_the_original() -> None:
     checkpoint = Checkpoint(ORIGIN, 7, ROOT)
     note = sign_checkpoint(checkpoint, KEY)
     assert note.startswith(f"{ORIGIN}\n7\n{ENCODED}\n\n— {ORIGIN} ".encode())
     assert open_checkpoint(note, ORIGIN, [KEY.public]) == checkpoint
 
 
-def test_the_empty_log_has_a_checkpoint() -> None:
+def test_a_checkpoint_of_an_empty_log_can_be_signed_and_verified() -> None:
     empty = Checkpoint(ORIGIN, 0, EMPTY_ROOT)
     assert open_checkpoint(sign_checkpoint(empty, KEY), ORIGIN, [KEY.public]) == empty
 
@@ -148,7 +148,9 @@ def test_a_malformed_checkpoint_is_refused_though_it_is_signed(text: str) -> Non
         (ORIGIN, 0, ROOT),
     ],
 )
-def test_a_checkpoint_that_no_log_can_sign_cannot_be_built(origin: str, size: int, root: bytes) -> None:
+def test_a_checkpoint_with_an_invalid_origin_size_or_root_raises_value_error(
+    origin: str, size: int, root: bytes
+) -> None:
     with pytest.raises(ValueError, match=r"origin|size|root"):
         Checkpoint(origin, size, root)
 

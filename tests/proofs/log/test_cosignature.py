@@ -93,7 +93,7 @@ def test_a_published_cosignature_does_not_verify_once_anything_is_altered(place:
         read_cosignatures(altered, [published_witness()])
 
 
-def test_a_line_is_framed_as_c2sp_frames_its_example() -> None:
+def test_a_cosignature_line_has_the_same_layout_as_the_c2sp_example() -> None:
     example, ours = b64decode(EXAMPLE_LINE), b64decode(by(CAROL, NAME).split(" ")[2])
     assert len(ours) == len(example) == 4 + 8 + 64
     assert int.from_bytes(example[4:12], "big") == 1679315147
@@ -107,7 +107,7 @@ def test_a_cosignature_covers_header_time_and_checkpoint() -> None:
     CAROL.public.verify(blob[12:], said.encode())
 
 
-def test_a_cosignature_is_read_back_with_its_witness_time_and_line() -> None:
+def test_a_parsed_cosignature_has_its_witness_and_its_time() -> None:
     mine, theirs = by(CAROL, NAME), by(DAVE, BY_DAVE.name, at=AT + timedelta(minutes=1))
     assert read(mine, theirs) == (
         Cosignature(cosigner=BY_CAROL, at=AT),
@@ -115,12 +115,12 @@ def test_a_cosignature_is_read_back_with_its_witness_time_and_line() -> None:
     )
 
 
-def test_a_time_is_an_instant_whatever_its_zone_and_is_written_in_whole_seconds() -> None:
+def test_a_cosignature_time_ignores_the_time_zone_and_fractions_of_a_second() -> None:
     zoned = AT.replace(microsecond=999_999).astimezone(timezone(timedelta(hours=5)))
     assert by(CAROL, NAME, at=zoned) == by(CAROL, NAME)
 
 
-def test_a_note_without_cosignatures_has_none() -> None:
+def test_no_cosignatures_are_returned_without_cosignature_lines_or_known_witnesses() -> None:
     assert read() == ()
     assert read(by(CAROL, NAME), witnesses=()) == ()
 
@@ -159,13 +159,13 @@ def test_cosignatures_of_unknown_witnesses_are_ignored(unknown: str) -> None:
     ],
     ids=["an older size", "another root", "another origin", "zeros", "no time", "short", "long"],
 )
-def test_a_line_that_names_a_known_witness_must_hold_its_cosignature_of_this_checkpoint(wrong: str) -> None:
+def test_an_invalid_cosignature_line_of_a_known_witness_is_refused(wrong: str) -> None:
     with refuses(ProofError, r"acme\.example/witness/carol"):
         read(by(DAVE, BY_DAVE.name), wrong)
 
 
 @pytest.mark.parametrize("seconds", [1 << 63, (1 << 64) - 1, 253402300800])
-def test_a_time_that_no_calendar_can_write_is_refused(seconds: int) -> None:
+def test_a_cosignature_dated_after_the_year_9999_is_refused(seconds: int) -> None:
     signature = CAROL.sign(f"cosignature/v1\ntime {seconds}\n{CHECKPOINT.text}".encode())
     with refuses(ProofError, "carol is dated after the year 9999"):
         read(line(NAME, cosigner_key_id(BY_CAROL) + seconds.to_bytes(8, "big") + signature))
@@ -186,7 +186,7 @@ def test_hundreds_of_lines_are_refused_before_any_is_verified() -> None:
         read(*[by(CAROL, NAME)] * 300)
 
 
-def test_a_late_time_is_read_without_the_c_library_of_the_platform(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_far_future_time_is_parsed_even_where_fromtimestamp_fails(monkeypatch: pytest.MonkeyPatch) -> None:
     class WindowsDatetime(datetime):
         @classmethod
         def fromtimestamp(cls, *_: object, **__: object) -> NoReturn:
@@ -197,6 +197,6 @@ def test_a_late_time_is_read_without_the_c_library_of_the_platform(monkeypatch: 
     assert [cosignature.at for cosignature in read(by(CAROL, NAME, at=late))] == [late]
 
 
-def test_the_last_second_of_the_year_9999_is_a_time() -> None:
+def test_a_cosignature_dated_in_the_last_second_of_the_year_9999_is_accepted() -> None:
     last = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
     assert [cosignature.at for cosignature in read(by(CAROL, NAME, at=last))] == [last]

@@ -88,7 +88,7 @@ def test_the_lines_are_written_as_the_specification_says() -> None:
     mldsa44.verify(RAW, blob_of(MLDSA)[12:], message)
 
 
-def test_the_three_lines_count_in_any_order() -> None:
+def test_the_three_lines_of_a_hybrid_cosignature_are_accepted_in_any_order() -> None:
     assert [times(*order) for order in permutations((ED25519, MLDSA, KEY))] == [[START]] * 6
 
 
@@ -108,7 +108,7 @@ def test_a_valid_mldsa_line_does_not_excuse_an_invalid_ed25519_line() -> None:
         times(line_of(blob_of(ED25519)[:12] + bytes(64)), MLDSA, KEY)
 
 
-def test_only_both_keys_together_can_state_an_earlier_time() -> None:
+def test_an_earlier_cosignature_time_is_used_only_if_both_keys_signed_it() -> None:
     assert times(EARLY_ED25519, ED25519, MLDSA, KEY) == [START]
     assert times(EARLY_MLDSA, ED25519, MLDSA, KEY) == [START]
     assert times(ED25519, MLDSA, KEY, EARLY_ED25519, EARLY_MLDSA) == [START - DAY]

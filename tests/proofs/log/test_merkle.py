@@ -71,7 +71,7 @@ EACH_BIT = 6 if DEEP else 3
 INCLUSIONS = [(index, size) for size in range(1, LARGEST + 1) for index in range(size)]
 
 
-def test_the_frontier_names_the_root_of_every_size() -> None:
+def test_the_frontier_computes_the_correct_root_hash_at_every_tree_size() -> None:
     frontier = Frontier()
     for size in range(LARGEST):
         assert frontier.root() == root_of(0, size)
@@ -92,7 +92,9 @@ def test_appending_gives_every_complete_node_once_and_the_leaf_first() -> None:
 
 
 @given(st.lists(st.integers(0, 9), max_size=12))
-def test_extending_in_batches_is_appending_one_by_one(batches: list[int]) -> None:
+def test_appending_leaves_in_batches_gives_the_same_tree_as_appending_them_one_by_one(
+    batches: list[int],
+) -> None:
     batched, one_by_one = Frontier(), Frontier()
     for count in batches:
         leaves = [leaf_hash(bytes([batched.size % 251, number])) for number in range(count)]
@@ -114,25 +116,27 @@ def test_a_frontier_is_rebuilt_from_the_nodes_that_are_listed_for_it() -> None:
     ("size", "nodes"),
     [(-1, (b"",)), (1, ()), (0, (b"x" * 32,)), (3, (b"x" * 32,)), (1, (b"x" * 31,)), (1, (b"x" * 33,))],
 )
-def test_a_frontier_that_covers_no_tree_cannot_be_built(size: int, nodes: tuple[bytes, ...]) -> None:
+def test_a_frontier_with_an_invalid_size_or_invalid_nodes_raises_value_error(
+    size: int, nodes: tuple[bytes, ...]
+) -> None:
     with pytest.raises(ValueError, match=r"nodes|hash"):
         Frontier(size, nodes)
 
 
 @pytest.mark.parametrize("leaf", [b"", b"x" * 31, b"x" * 33])
-def test_a_leaf_that_is_no_hash_is_not_appended(leaf: bytes) -> None:
+def test_appending_a_leaf_hash_of_the_wrong_length_raises_value_error(leaf: bytes) -> None:
     with pytest.raises(ValueError, match="leaf"):
         grown(3).extend([leaf])
 
 
-def test_every_inclusion_proof_is_the_oracles_and_verifies() -> None:
+def test_every_inclusion_proof_matches_the_reference_implementation_and_verifies() -> None:
     for index, size in INCLUSIONS:
         proof = prove_inclusion(index, size, stored)
         assert proof == path(index, 0, size)
         verify_inclusion(LEAVES[index], index, size, proof, root_of(0, size))
 
 
-def test_exactly_the_nodes_listed_up_front_are_asked_for() -> None:
+def test_building_a_proof_reads_exactly_the_nodes_that_inclusion_nodes_lists() -> None:
     asked: list[tuple[int, int]] = []
 
     def noting(level: int, index: int) -> bytes:
@@ -153,7 +157,7 @@ def test_no_proof_is_made_for_a_leaf_outside_the_tree(index: int, size: int) -> 
         verify_inclusion(LEAVES[0], index, size, [], LEAVES[0])
 
 
-def test_no_tree_has_a_negative_size() -> None:
+def test_a_negative_tree_size_raises_value_error() -> None:
     with pytest.raises(ValueError, match="-1"):
         frontier_nodes(-1)
 
@@ -174,7 +178,7 @@ def spoilt(proof: list[bytes], bits: range) -> list[list[bytes]]:
     return [candidate for candidate in every if candidate != proof]
 
 
-def test_no_spoilt_inclusion_proof_verifies() -> None:
+def test_a_corrupted_inclusion_proof_is_refused() -> None:
     for index, size in [(index, size) for index, size in INCLUSIONS if size <= SPOILT]:
         bits = range(256) if size <= EACH_BIT else range(size % 256, 256, 101)
         for proof in spoilt(path(index, 0, size), bits):
@@ -182,7 +186,7 @@ def test_no_spoilt_inclusion_proof_verifies() -> None:
                 verify_inclusion(LEAVES[index], index, size, proof, root_of(0, size))
 
 
-def test_an_inclusion_proof_holds_for_its_leaf_at_its_index_under_its_root_only() -> None:
+def test_an_inclusion_proof_is_refused_for_another_leaf_index_or_root() -> None:
     for index, size in [(index, size) for index, size in INCLUSIONS if size <= SPOILT]:
         proof, root = path(index, 0, size), root_of(0, size)
         for other in range(size):
@@ -200,7 +204,7 @@ def test_an_inclusion_proof_holds_for_its_leaf_at_its_index_under_its_root_only(
 
 
 @given(st.data())
-def test_a_large_tree_of_equal_leaves_proves_what_it_holds(data: st.DataObject) -> None:
+def test_inclusion_proofs_verify_in_very_large_trees(data: st.DataObject) -> None:
     leaf = leaf_hash(b"the same each time")
     levels = [leaf]
     for _ in range(53):

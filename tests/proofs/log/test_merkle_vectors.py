@@ -87,18 +87,18 @@ def spelt_out(starts: list[str]) -> list[bytes]:
     return [known[start] for start in starts]
 
 
-def test_the_root_of_no_entries_is_the_published_one() -> None:
+def test_the_root_of_an_empty_tree_matches_the_test_vector() -> None:
     assert ROOTS[0] == EMPTY_ROOT == Frontier().root()
 
 
-def test_leaf_and_node_hashes_are_the_published_ones() -> None:
+def test_leaf_and_node_hashes_match_the_test_vectors() -> None:
     assert [leaf_hash(entry) for entry in ENTRIES] == NODES[0]
     for level in range(3):
         pairs = zip(NODES[level][::2], NODES[level][1::2], strict=True)
         assert [node_hash(left, right) for left, right in pairs] == NODES[level + 1]
 
 
-def test_roots_of_every_size_are_the_published_ones() -> None:
+def test_roots_of_every_tree_size_match_the_test_vectors() -> None:
     frontier = Frontier()
     for size, entry in enumerate(ENTRIES, 1):
         frontier, completed = frontier.extend([leaf_hash(entry)])

@@ -55,13 +55,13 @@ def signed(text: str, signer: Ed25519PrivateKey = KEY, name: str = NAME) -> str:
     ("vkey", "note", "text"),
     [(SPEC_KEY, SPEC_NOTE, SPEC_TEXT), (PETER_KEY, GO_NOTE, GO_TEXT), (ENOCH_KEY, GO_NOTE, GO_TEXT)],
 )
-def test_published_notes_open_with_their_published_keys(vkey: str, note: str, text: str) -> None:
+def test_reference_notes_verify_with_their_reference_keys(vkey: str, note: str, text: str) -> None:
     name, key = configured(vkey)
     assert note_key_id(name, key).hex() == vkey.split("+")[1]
     assert open_note(note.encode(), name, [key]) == text
 
 
-def test_published_notes_do_not_open_with_each_others_keys() -> None:
+def test_a_reference_note_is_refused_under_the_key_of_another_note() -> None:
     name, key = configured(SPEC_KEY)
     with refuses(ProofError, "not signed by a known key of"):
         open_note(GO_NOTE.encode(), name, [key])
@@ -69,7 +69,7 @@ def test_published_notes_do_not_open_with_each_others_keys() -> None:
         open_note(GO_NOTE.encode(), "PeterNeumann", [key])
 
 
-def test_a_note_that_is_signed_opens_to_its_text() -> None:
+def test_verifying_a_signed_note_returns_its_text() -> None:
     assert open_note(sign_note(TEXT, KEY, NAME), NAME, [OTHER.public, KEY.public]) == TEXT
 
 
@@ -79,7 +79,7 @@ def test_a_line_of_an_unknown_signer_is_ignored_even_where_its_signature_is_nons
     assert open_note(note.encode(), NAME, [KEY.public]) == TEXT
 
 
-def test_a_wrong_signature_of_a_known_key_refuses_the_note_beside_a_right_one() -> None:
+def test_a_note_with_an_invalid_signature_by_a_known_key_is_refused_even_with_a_valid_one() -> None:
     wrong = line(NAME, note_key_id(NAME, OTHER.public) + KEY.sign(TEXT.encode()))
     note = f"{TEXT}\n{signed(TEXT)}{wrong}"
     assert open_note(note.encode(), NAME, [KEY.public]) == TEXT
@@ -88,27 +88,27 @@ def test_a_wrong_signature_of_a_known_key_refuses_the_note_beside_a_right_one() 
 
 
 @pytest.mark.parametrize("size", [1, 63, 65, 128])
-def test_a_signature_of_another_length_refuses_the_note(size: int) -> None:
+def test_a_note_with_a_signature_of_the_wrong_length_is_refused(size: int) -> None:
     note = f"{TEXT}\n{line(NAME, note_key_id(NAME, KEY.public) + bytes(size))}"
     with refuses(ProofError, "signature of .* is invalid"):
         open_note(note.encode(), NAME, [KEY.public])
 
 
-def test_the_same_key_under_another_name_is_another_signer() -> None:
+def test_a_note_signed_by_a_known_key_under_another_name_is_refused() -> None:
     with refuses(ProofError, "not signed by a known key of"):
         open_note(sign_note(TEXT, KEY, "other.example"), NAME, [KEY.public])
 
 
-def test_no_keys_open_no_note() -> None:
+def test_a_note_is_refused_if_the_list_of_known_keys_is_empty() -> None:
     with refuses(ProofError, "not signed by a known key of"):
         open_note(sign_note(TEXT, KEY, NAME), NAME, [])
 
 
-def test_a_key_that_is_listed_twice_is_one_key() -> None:
+def test_a_note_verifies_if_its_key_is_listed_twice() -> None:
     assert open_note(sign_note(TEXT, KEY, NAME), NAME, [KEY.public, KEY.public]) == TEXT
 
 
-def test_every_bit_of_a_note_matters() -> None:
+def test_a_note_with_any_bit_flipped_is_refused() -> None:
     note = sign_note("text\n", KEY, NAME)
     for bit in range(len(note) * 8):
         changed = bytearray(note)
@@ -117,7 +117,7 @@ def test_every_bit_of_a_note_matters() -> None:
             open_note(bytes(changed), NAME, [KEY.public])
 
 
-def test_every_proper_part_of_a_note_is_refused() -> None:
+def test_a_note_truncated_at_either_end_is_refused() -> None:
     note = sign_note("text\n", KEY, NAME)
     for at in range(len(note)):
         for part in (note[:at], note[at + 1 :]):
@@ -172,7 +172,7 @@ def test_a_malformed_note_is_refused(note: bytes) -> None:
         open_note(note, NAME, [KEY.public])
 
 
-def test_as_many_signature_lines_as_the_bound_allows_are_read() -> None:
+def test_a_note_with_the_maximum_number_of_signature_lines_is_accepted() -> None:
     witnesses = "".join(line(f"w{number}.example", b"\x04" * 76) for number in range(63))
     note = f"{TEXT}\n{signed(TEXT)}{witnesses}"
     assert open_note(note.encode(), NAME, [KEY.public]) == TEXT
@@ -193,11 +193,11 @@ def test_a_note_has_at_most_512_kib() -> None:
 @pytest.mark.parametrize(
     "space", [0x85, 0xA0, 0x1680, *range(0x2000, 0x200B), 0x2028, 0x2029, 0x202F, 0x205F, 0x3000]
 )
-def test_no_name_has_white_space(space: int) -> None:
+def test_a_signer_name_with_unicode_whitespace_is_refused(space: int) -> None:
     with refuses(ProofError, "not a signed note"):
         open_note(BODY + SIGNED + line(f"a{chr(space)}b", bytes(5)).encode(), NAME, [KEY.public])
 
 
 @pytest.mark.parametrize("other", [0x7F, 0x180E, 0x200B, 0x2060, 0xFEFF])
-def test_what_is_only_invisible_is_no_white_space(other: int) -> None:
+def test_a_signer_name_with_an_invisible_character_that_is_not_whitespace_is_accepted(other: int) -> None:
     assert open_note(BODY + SIGNED + line(f"a{chr(other)}b", bytes(5)).encode(), NAME, [KEY.public]) == TEXT

@@ -34,7 +34,7 @@ PASSKEY = FakePasskey(bare=P256)
 
 
 @pytest.mark.parametrize("vector", VECTORS, ids=lambda vector: vector["name"])
-def test_each_vector_has_its_verdict(vector: dict[str, str]) -> None:
+def test_each_authenticator_test_vector_is_accepted_or_refused_as_expected(vector: dict[str, str]) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert key.fingerprint == vector["fingerprint"]
     signature, signed = bytes.fromhex(vector["signature"]), bytes.fromhex(vector["signed"])
@@ -64,7 +64,7 @@ def test_each_vector_has_its_verdict(vector: dict[str, str]) -> None:
         ({"members": (("crossOrigin", False), ("more", "x" * 1000))}, "is malformed"),
     ],
 )
-def test_a_passkey_signs_on_its_own_page_after_a_finger_a_face_or_a_pin(
+def test_a_passkey_signature_needs_the_right_origin_and_user_verification(
     changed: dict[str, Any], detail: str | None
 ) -> None:
     made = replace(PASSKEY, **changed).sign(b"yes")
@@ -111,7 +111,9 @@ def test_client_data_that_is_ambiguous_or_names_another_request_is_refused(clien
 
 
 @pytest.mark.parametrize("bare", [ED25519, P256], ids=["Ed25519", "P-256"])
-def test_a_security_key_signs_after_a_touch(bare: PrivateKey) -> None:
+def test_a_security_key_signature_verifies_only_if_it_is_well_formed_and_has_the_touch_flag(
+    bare: PrivateKey,
+) -> None:
     key = FakeSecurityKey(bare=bare)
     key.public.verify(key.sign(b"yes"), b"yes")
     assert PublicKey.from_ssh(key.public.ssh_blob) == key.public
@@ -125,7 +127,7 @@ def test_a_security_key_signs_after_a_touch(bare: PrivateKey) -> None:
             key.public.verify(other, b"yes")
 
 
-def test_no_byte_of_a_signature_can_be_changed() -> None:
+def test_a_signature_with_any_byte_changed_is_refused() -> None:
     for key in (PASSKEY, FakeSecurityKey(bare=P256), FakeSecurityKey(bare=ED25519)):
         made = key.sign(b"yes")
         for place in range(len(made)):
@@ -155,12 +157,12 @@ def test_no_byte_of_a_signature_can_be_changed() -> None:
     + [(Scheme.SECURITY_KEY_P256, application) for application in ("", PAGE, "ssh: ", "ssh:\n", "SSH:")]
     + [(Scheme.ECDSA_P256, "ssh:")],
 )
-def test_what_a_key_signs_for_has_one_spelling(scheme: Scheme, application: str) -> None:
+def test_a_key_with_a_malformed_application_or_origin_is_refused(scheme: Scheme, application: str) -> None:
     with refuses(InvalidKeyError, "application|origin"):
         PublicKey.from_raw(scheme, P256.public.raw, application)
 
 
-def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
+def test_a_truncated_padded_or_corrupted_openssh_key_blob_is_refused() -> None:
     blob = FakeSecurityKey(bare=ED25519).public.ssh_blob
     for other in (blob[:-1], blob + b"\0", blob[:-1] + b"\xff"):
         with refuses(InvalidKeyError, "not in OpenSSH's format"):
@@ -191,7 +193,7 @@ def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Pat
 @pytest.mark.parametrize(
     "origin", ["https://a", "https://acme.example:8443", "http://localhost", f"https://{'a.' * 59}ab"]
 )
-def test_a_passkey_works_on_any_secure_page(origin: str) -> None:
+def test_a_passkey_verifies_for_any_https_or_localhost_origin(origin: str) -> None:
     key = replace(PASSKEY, origin=origin, asked_by=origin)
     key.public.verify(key.sign(b"yes"), b"yes")
 
@@ -207,7 +209,7 @@ def test_a_signature_has_at_most_1024_bytes() -> None:
 
 
 @pytest.mark.parametrize("zeros", [1, 2, 300])
-def test_the_numbers_of_a_signature_have_no_zeros_to_spare(zeros: int) -> None:
+def test_an_ecdsa_signature_with_extra_leading_zeros_is_refused(zeros: int) -> None:
     key = FakeSecurityKey(bare=P256)
     reader = SshReader(key.sign(b"yes"))
     kind, numbers, rest = reader.string(), SshReader(reader.string()), reader.take(5)

@@ -39,13 +39,13 @@ ENVELOPE = dsse.sign_payload(PAYLOAD, ALICE)
     ],
     ids=["the published example", "empty", "lengths in bytes, not letters", "NUL bytes"],
 )
-def test_the_bytes_that_are_signed_are_those_of_dsse(
+def test_the_pre_authentication_encoding_matches_the_dsse_specification(
     payload_type: str, payload: bytes, encoded: bytes
 ) -> None:
     assert dsse.pre_authentication_encoding(payload_type, payload) == encoded
 
 
-def test_the_signature_in_dsse_verifies() -> None:
+def test_the_example_signature_in_the_dsse_specification_verifies() -> None:
     # The example has r and s bare (raw ECDSA); here they are put into DER.
     x = 46950820868899156662930047687818585632848591499744589407958293238635476079160
     y = 5640078356564379163099075877009565129882514886557779369047442380624545832820
@@ -143,7 +143,7 @@ REFUSED: dict[str, tuple[Change, str]] = {
 
 
 @pytest.mark.parametrize(("change", "detail"), REFUSED.values(), ids=REFUSED)
-def test_an_envelope_of_another_shape_is_refused(change: Change, detail: str) -> None:
+def test_a_malformed_envelope_is_refused(change: Change, detail: str) -> None:
     value = JOINT.to_json()
     change(value)
     with refuses(FormatError, detail):
@@ -173,7 +173,7 @@ OTHER_BASE64 = {
 
 @pytest.mark.parametrize("field", ["payload", "sig"])
 @pytest.mark.parametrize("text", OTHER_BASE64.values(), ids=OTHER_BASE64)
-def test_base64_in_another_spelling_is_refused(text: str, field: str) -> None:
+def test_noncanonical_base64_is_refused(text: str, field: str) -> None:
     value = cast("dict[str, Any]", ENVELOPE.to_json())
     (value if field == "payload" else value["signatures"][0])[field] = text
     with refuses(FormatError, f"{field}: this is not base64"):

@@ -161,14 +161,14 @@ def test_the_vectors_of_the_standard_are_signed_and_verified(
 
 
 @pytest.mark.parametrize("raw", SMALL_POINTS)
-def test_a_point_of_small_order_is_no_key(raw: bytes) -> None:
+def test_a_point_of_small_order_is_refused_as_a_public_key(raw: bytes) -> None:
     point = decode(raw)
     assert point is not None
     assert times(8, point) == NEUTRAL
     assert_no_key(raw)
 
 
-def test_the_fourteen_spellings_are_all_there_are() -> None:
+def test_the_table_of_small_order_points_lists_all_fourteen_encodings() -> None:
     multiples = {times(factor, ORDER_8) for factor in range(8)}
     spellings = {
         (y | sign << 255).to_bytes(32, "little")
@@ -182,23 +182,23 @@ def test_the_fourteen_spellings_are_all_there_are() -> None:
 
 @pytest.mark.parametrize("sign", [0, 1])
 @pytest.mark.parametrize("above", range(2, 19))
-def test_a_y_that_is_not_below_p_is_no_key(above: int, sign: int) -> None:
+def test_a_public_key_with_y_not_below_the_field_prime_is_refused(above: int, sign: int) -> None:
     assert_no_key((P + above | sign << 255).to_bytes(32, "little"))
 
 
 @pytest.mark.parametrize("factor", range(1, 8))
-def test_a_point_outside_the_prime_order_group_is_no_key(factor: int) -> None:
+def test_a_point_outside_the_prime_order_group_is_refused_as_a_public_key(factor: int) -> None:
     mixed = add(A, times(factor, ORDER_8))
     assert times(8, mixed) == times(8, A)
     assert_no_key(encode(mixed))
 
 
-def test_the_point_of_order_2_l_that_libraries_used_to_miss_is_no_key() -> None:
+def test_a_point_of_twice_the_group_order_is_refused_as_a_public_key() -> None:
     assert_no_key(encode(add(BASE, (0, P - 1))))
 
 
 @pytest.mark.parametrize("y", [2, 7, 8, P - 2])
-def test_a_y_that_no_point_has_is_no_key(y: int) -> None:
+def test_a_public_key_whose_y_is_not_on_the_curve_is_refused(y: int) -> None:
     raw = y.to_bytes(32, "little")
     assert decode(raw) is None
     assert_no_key(raw)
@@ -217,7 +217,7 @@ def test_a_high_bit_of_s_does_not_verify(bit: int) -> None:
     assert_refused("is invalid", signature.to_bytes(64, "little"))
 
 
-def test_the_oracle_makes_signatures_that_verify() -> None:
+def test_a_signature_from_the_reference_implementation_verifies() -> None:
     KEY.public.verify(with_nonce(encode(times(7, BASE)), 7), MESSAGE)
 
 
@@ -253,7 +253,7 @@ def test_a_public_key_verifies_only_the_signed_message(seed: bytes, message: byt
 
 
 @given(st.integers(0, 511))
-def test_no_bit_of_a_signature_can_change(bit: int) -> None:
+def test_a_signature_with_any_bit_flipped_does_not_verify(bit: int) -> None:
     signature = int.from_bytes(KEY.sign(MESSAGE), "little") ^ 1 << bit
     assert_refused("is invalid", signature.to_bytes(64, "little"))
 
@@ -261,7 +261,9 @@ def test_no_bit_of_a_signature_can_change(bit: int) -> None:
 @pytest.mark.slow
 @settings(max_examples=1000 if DEEP else 15)
 @given(st.binary(min_size=32, max_size=32))
-def test_arbitrary_bytes_become_a_key_only_in_the_group_and_in_one_spelling(raw: bytes) -> None:
+def test_random_bytes_are_accepted_as_a_key_only_if_canonical_and_in_the_prime_order_group(
+    raw: bytes,
+) -> None:
     try:
         PublicKey.from_raw(Scheme.ED25519, raw)
     except InvalidKeyError:
@@ -275,7 +277,7 @@ def test_arbitrary_bytes_become_a_key_only_in_the_group_and_in_one_spelling(raw:
 
 
 @pytest.mark.parametrize("length", [0, 31, 33, 64])
-def test_a_seed_of_another_length_is_a_mistake_of_the_caller(length: int) -> None:
+def test_a_seed_of_the_wrong_length_raises_value_error(length: int) -> None:
     with pytest.raises(ValueError, match=f"32 bytes, got {length}"):
         Ed25519PrivateKey(bytes(length))
 

@@ -32,7 +32,7 @@ P256_RAW = P256.public.raw.hex()
 
 
 @pytest.mark.parametrize(("label", "kind"), list(product(PLAIN_SCHEMES, repeat=2)))
-def test_a_key_fits_its_own_scheme_only(label: Scheme, kind: Scheme) -> None:
+def test_a_public_key_labeled_with_another_scheme_is_refused(label: Scheme, kind: Scheme) -> None:
     spki = KEYS[kind].public.spki
     if label is kind:
         assert PublicKey(label, spki) == KEYS[kind].public
@@ -42,7 +42,7 @@ def test_a_key_fits_its_own_scheme_only(label: Scheme, kind: Scheme) -> None:
 
 
 @pytest.mark.parametrize("scheme", list(KEYS))
-def test_a_key_is_spelled_as_openssh_spells_it(scheme: Scheme) -> None:
+def test_the_ssh_line_of_a_public_key_matches_the_openssh_encoding(scheme: Scheme) -> None:
     public = KEYS[scheme].public
     theirs = load_der_public_key(public.spki).public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
     assert public.ssh_line == theirs.decode()
@@ -113,13 +113,13 @@ OTHER_SPELLINGS = [
     [row[1:] for row in OTHER_SPELLINGS],
     ids=[f"{row[1].value}: {row[0]}" for row in OTHER_SPELLINGS],
 )
-def test_a_key_in_another_spelling_is_refused(scheme: Scheme, spki: str) -> None:
+def test_a_public_key_in_a_noncanonical_encoding_is_refused(scheme: Scheme, spki: str) -> None:
     with refuses(InvalidKeyError, "SubjectPublicKeyInfo|uncompressed"):
         PublicKey(scheme, bytes.fromhex(spki))
 
 
 @pytest.mark.parametrize("key", KEYS.values(), ids=KEYS)
-def test_a_key_survives_pem_pickle_and_copies(key: PrivateKey) -> None:
+def test_a_public_key_round_trips_through_pem_ssh_pickle_and_deepcopy(key: PrivateKey) -> None:
     public = key.public
     for again in (
         PublicKey.from_pem(public.to_pem()),
@@ -157,12 +157,12 @@ BAD_PEM = [
 
 
 @pytest.mark.parametrize("pem", [row[1] for row in BAD_PEM], ids=[row[0] for row in BAD_PEM])
-def test_pem_in_another_spelling_is_refused(pem: bytes | str) -> None:
+def test_malformed_or_noncanonical_pem_is_refused(pem: bytes | str) -> None:
     with refuses(InvalidKeyError, "not a public key in PEM"):
         PublicKey.from_pem(pem)
 
 
-def test_a_key_of_a_kind_that_is_not_accepted_says_which_are() -> None:
+def test_the_error_for_an_unsupported_key_type_names_the_supported_types() -> None:
     with refuses(InvalidKeyError, "neither an Ed25519 key nor a P-256 key"):
         PublicKey.from_pem(PEM.replace("MCow", "MCox"))
     with refuses(InvalidKeyError, "neither an Ed25519 key nor a P-256 key"):
@@ -181,7 +181,9 @@ def test_the_fingerprint_is_the_one_that_openssh_shows(key: PrivateKey, tmp_path
 
 
 @pytest.mark.parametrize("key", KEYS.values(), ids=KEYS)
-def test_the_secret_is_not_shown(key: Ed25519PrivateKey | P256PrivateKey) -> None:
+def test_a_private_key_is_hidden_from_repr_and_cannot_be_pickled(
+    key: Ed25519PrivateKey | P256PrivateKey,
+) -> None:
     secret = key.seed if isinstance(key, Ed25519PrivateKey) else key.scalar
     assert repr(secret) not in repr(key)
     assert secret.hex() not in repr(key)

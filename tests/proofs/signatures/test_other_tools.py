@@ -76,7 +76,9 @@ def verify_with_openssl(
 
 @openssl_needed
 @pytest.mark.parametrize("key", SIGNING_KEYS.values(), ids=SIGNING_KEYS)
-def test_openssl_verifies_what_is_signed_and_nothing_else(key: PrivateKey, tmp_path: Path) -> None:
+def test_openssl_verifies_a_dsse_signature_over_the_encoded_payload_but_not_the_bare_payload(
+    key: PrivateKey, tmp_path: Path
+) -> None:
     envelope = dsse.sign_payload(b'{"approved":true}', key)
     signed = dsse.pre_authentication_encoding(dsse.PAYLOAD_TYPE, envelope.payload)
     verify_with_openssl(tmp_path, key.public, envelope.signatures[0].sig, signed, accepted=True)

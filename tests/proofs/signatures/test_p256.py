@@ -42,7 +42,7 @@ def test_the_vectors_of_rfc_6979_are_signed_and_verified() -> None:
     KEY.public.verify(bytes.fromhex(test), b"test")
 
 
-def test_the_other_s_of_the_same_r_is_valid_as_the_standard_says() -> None:
+def test_a_signature_with_a_negated_s_value_also_verifies() -> None:
     KEY.public.verify(bytes.fromhex(der(int(R, 16), N - int(S, 16))), b"sample")
 
 
@@ -108,7 +108,7 @@ MALFORMED = [
 
 
 @pytest.mark.parametrize("signature", [row[1] for row in MALFORMED], ids=[row[0] for row in MALFORMED])
-def test_a_signature_in_another_spelling_or_out_of_range_does_not_verify(signature: str) -> None:
+def test_a_noncanonical_or_out_of_range_signature_does_not_verify(signature: str) -> None:
     for message in (b"sample", b"test"):
         with refuses(BadSignatureError, "is malformed"):
             KEY.public.verify(bytes.fromhex(signature), message)
@@ -127,7 +127,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize("signature", [row[1] for row in WRONG], ids=[row[0] for row in WRONG])
-def test_a_sound_signature_of_something_else_does_not_verify(signature: str) -> None:
+def test_a_well_formed_but_wrong_signature_does_not_verify(signature: str) -> None:
     with refuses(BadSignatureError, "is invalid"):
         KEY.public.verify(bytes.fromhex(signature), b"sample")
 
@@ -146,17 +146,17 @@ POINTS = [
 
 
 @pytest.mark.parametrize("point", [row[1] for row in POINTS], ids=[row[0] for row in POINTS])
-def test_a_point_off_the_curve_is_no_key(point: str) -> None:
+def test_a_point_off_the_curve_is_refused_as_a_public_key(point: str) -> None:
     with refuses(InvalidKeyError, "not on the curve"):
         PublicKey.from_raw(Scheme.ECDSA_P256, bytes.fromhex("04" + point))
 
 
-def test_both_points_at_one_x_are_keys() -> None:
+def test_both_points_with_the_same_x_coordinate_are_valid_and_distinct_keys() -> None:
     other = bytes.fromhex(f"04{X}{P - int(Y, 16):064x}")
     assert PublicKey.from_raw(Scheme.ECDSA_P256, other) != KEY.public
 
 
-def test_a_coordinate_that_is_not_below_p_is_no_key() -> None:
+def test_a_public_key_with_a_coordinate_not_below_the_field_prime_is_refused() -> None:
     # The curve has a point at x = 5, and x + p still fits into 32 bytes, so that a lenient reader takes it.
     b = 0x5AC635D8AA3A93E7B3EBBD55769886BC651D06B0CC53B0F63BCE3C3E27D2604B
     square = (5**3 - 3 * 5 + b) % P
@@ -169,7 +169,7 @@ def test_a_coordinate_that_is_not_below_p_is_no_key() -> None:
 
 
 @pytest.mark.parametrize("first", ["00", "02", "03", "05", "06", "07", "40"])
-def test_a_point_in_another_form_is_no_key(first: str) -> None:
+def test_a_public_key_that_is_not_an_uncompressed_point_is_refused(first: str) -> None:
     with refuses(InvalidKeyError, "uncompressed"):
         PublicKey.from_raw(Scheme.ECDSA_P256, bytes.fromhex(first + X + Y))
 
@@ -183,7 +183,7 @@ def test_a_public_key_verifies_only_the_signed_message(scalar: int, message: byt
 
 
 @given(st.integers(0, 8 * 72 - 1))
-def test_no_bit_of_a_signature_can_change(bit: int) -> None:
+def test_a_signature_with_any_bit_flipped_does_not_verify(bit: int) -> None:
     signature = int.from_bytes(KEY.sign(b"sample"), "big") ^ 1 << bit
     with pytest.raises(BadSignatureError):
         KEY.public.verify(signature.to_bytes(72, "big"), b"sample")
@@ -194,6 +194,6 @@ def test_no_bit_of_a_signature_can_change(bit: int) -> None:
     [b"", bytes(32), N.to_bytes(32, "big"), b"\xff" * 32, bytes(31) + b"\x01\x00", b"\x01" * 31],
     ids=["empty", "zero", "n", "the largest", "33 bytes", "31 bytes"],
 )
-def test_a_scalar_out_of_range_is_a_mistake_of_the_caller(scalar: bytes) -> None:
+def test_a_private_scalar_out_of_range_raises_value_error(scalar: bytes) -> None:
     with pytest.raises(ValueError, match="from 1 to n - 1"):
         P256PrivateKey(scalar)

@@ -134,17 +134,17 @@ def test_a_very_long_value_is_cut_in_the_error() -> None:
     assert len(str(error.value.facts["detail"])) < 120
 
 
-def test_a_document_that_is_no_object_is_refused() -> None:
+def test_a_document_that_is_not_an_object_is_refused() -> None:
     with refuses(FormatError, "document: expected an object, got a list"):
         FieldReader([])
 
 
-def test_a_missing_field_is_refused_by_its_path() -> None:
+def test_the_error_for_a_missing_field_names_its_path() -> None:
     with refuses(FormatError, "request.policy.version is missing"):
         FieldReader({"policy": {}}, "request").object("policy").integer("version")
 
 
-def test_a_rule_of_the_caller_is_refused_in_the_same_words() -> None:
+def test_invalid_field_reports_the_path_the_expected_value_and_the_actual_value() -> None:
     fields = FieldReader({"opened": "yesterday"}, "request")
     error = fields.invalid_field("opened", "a time such as 2026-11-20T14:07:00.000Z")
     assert (
@@ -162,7 +162,9 @@ def test_a_rule_of_the_caller_is_refused_in_the_same_words() -> None:
         ({"a": 1, "": 2}, r"request\[''\]"),
     ],
 )
-def test_an_unread_field_refuses_the_document(value: dict[str, JsonValue], path: str) -> None:
+def test_require_all_read_refuses_a_document_with_an_unread_field(
+    value: dict[str, JsonValue], path: str
+) -> None:
     fields = FieldReader(value, "request")
     match value["a"]:
         case dict():
@@ -175,7 +177,7 @@ def test_an_unread_field_refuses_the_document(value: dict[str, JsonValue], path:
         fields.require_all_read()
 
 
-def test_asking_whether_a_field_is_there_does_not_make_it_known() -> None:
+def test_checking_that_a_field_exists_does_not_mark_it_as_read() -> None:
     fields = FieldReader({"note": "x"})
     assert "note" in fields
     assert fields.names() == ("note",)
@@ -183,7 +185,7 @@ def test_asking_whether_a_field_is_there_does_not_make_it_known() -> None:
         fields.require_all_read()
 
 
-def test_a_constant_is_read_only_as_itself() -> None:
+def test_require_constant_refuses_any_other_value() -> None:
     fields = FieldReader({"type": "file"})
     fields.require_constant("type", "file")
     fields.require_all_read()

@@ -84,7 +84,7 @@ WRITTEN: dict[str, JsonValue] = {
 }
 
 
-def test_an_object_is_written_as_its_fields_say() -> None:
+def test_an_object_serializes_according_to_its_field_declarations() -> None:
     assert BOX.to_json() == WRITTEN
 
 
@@ -133,19 +133,21 @@ def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]
         ("lid", None, "box.lid: expected an object, got null"),
     ],
 )
-def test_each_field_is_refused_by_its_own_rule(field: str, value: JsonValue, said: str) -> None:
+def test_an_invalid_field_value_is_refused_with_an_error_that_names_its_constraint(
+    field: str, value: JsonValue, said: str
+) -> None:
     with refuses(FormatError, re.escape(said)):
         Box.read(FieldReader({**WRITTEN, field: value}, "box"), label="L")
 
 
-def test_only_a_field_that_may_be_none_may_be_absent() -> None:
+def test_an_object_without_a_required_field_is_refused() -> None:
     for name in WRITTEN:
         kept = {key: value for key, value in WRITTEN.items() if key != name}
         with refuses(FormatError, f"{name} is missing"):
             Box.read(FieldReader(kept), label="L")
 
 
-def test_bytes_of_a_fixed_size_have_one_spelling() -> None:
+def test_a_hex_field_must_be_lowercase_and_of_the_exact_length() -> None:
     spelling = hex_format(2)
     assert spelling.write(spelling.read(FieldReader({"part": "00ff"}), "part")) == "00ff"
     for text in ("00FF", "00f", "0 ff", "00ff00"):

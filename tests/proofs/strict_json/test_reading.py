@@ -104,7 +104,9 @@ REFUSED = [
 @pytest.mark.parametrize(
     ("document", "detail"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED]
 )
-def test_a_malformed_document_is_refused_for_its_own_reason(document: bytes, detail: str) -> None:
+def test_each_malformed_document_is_refused_with_a_specific_short_printable_error(
+    document: bytes, detail: str
+) -> None:
     with refuses(FormatError, detail) as error:
         read_json(document)
     said = str(error.value.facts["detail"])
@@ -132,11 +134,11 @@ READ: list[tuple[str, bytes, JsonValue]] = [
 
 
 @pytest.mark.parametrize(("document", "value"), [row[1:] for row in READ], ids=[row[0] for row in READ])
-def test_a_sound_document_is_read(document: bytes, value: JsonValue) -> None:
+def test_a_valid_document_parses_to_the_expected_value(document: bytes, value: JsonValue) -> None:
     assert read_json(document) == value
 
 
-def test_the_deepest_document_is_read_and_one_level_more_is_not() -> None:
+def test_a_document_at_the_maximum_depth_is_accepted_and_a_deeper_one_is_refused() -> None:
     value = read_json(b"[" * MAX_DEPTH + b"]" * MAX_DEPTH)
     for _ in range(MAX_DEPTH - 1):
         assert isinstance(value, list)
@@ -166,7 +168,7 @@ def test_reading_the_deepest_document_needs_little_of_the_stack() -> None:
     assert isinstance(value, dict)
 
 
-def test_the_error_of_a_malformed_document_says_where() -> None:
+def test_the_error_for_a_malformed_document_gives_the_position() -> None:
     with refuses(FormatError, "line 2 column 7"):
         read_json(b'{"a": 1,\n "b": !}')
 
@@ -182,7 +184,7 @@ def test_accepted_json_has_the_value_that_the_standard_library_reads(text: str) 
 
 @settings(max_examples=10_000 if DEEP else 25)
 @given(st.lists(st.sampled_from(["[", "]", "{", "}", '"', "\\", ",", "a"]), min_size=33, max_size=400))
-def test_the_depth_check_never_lets_the_scanner_go_deeper_than_it_counted(pieces: list[str]) -> None:
+def test_excessive_nesting_is_refused_for_any_mix_of_brackets_quotes_and_escapes(pieces: list[str]) -> None:
     deepest = depth = 0
     inside = escaped = False
     for piece in pieces:  # a plain reading of the same text, one character at a time

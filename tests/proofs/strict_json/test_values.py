@@ -13,13 +13,13 @@ from quorumseal.proofs.strict_json import values
 from tests.proofs.error_assertions import refuses
 
 
-def test_an_instant_has_milliseconds_and_z() -> None:
+def test_a_timestamp_is_written_with_milliseconds_and_a_z_suffix() -> None:
     at = datetime(2026, 11, 20, 14, 7, tzinfo=UTC)
     assert format_timestamp(at) == "2026-11-20T14:07:00.000Z"
     assert values.read_instant("2026-11-20T14:07:00.000Z") == at
 
 
-def test_an_instant_elsewhere_is_written_in_utc() -> None:
+def test_a_timestamp_in_another_time_zone_is_written_in_utc() -> None:
     at = datetime(2026, 11, 20, 15, 7, 0, 123_999, tzinfo=timezone(timedelta(hours=1)))
     assert format_timestamp(at) == "2026-11-20T14:07:00.123Z"
     assert values.truncate_to_milliseconds(at) == values.read_instant("2026-11-20T14:07:00.123Z")
@@ -47,18 +47,18 @@ def test_an_instant_elsewhere_is_written_in_utc() -> None:
         "٢٠٢٦-11-20T14:07:00.000Z",
     ],
 )
-def test_other_spellings_of_an_instant_are_refused(text: str) -> None:
+def test_a_noncanonical_or_out_of_range_timestamp_is_refused(text: str) -> None:
     with refuses(FormatError, "expected a timestamp"):
         values.read_instant(text)
 
 
 @given(st.datetimes(timezones=st.just(UTC), min_value=datetime(2000, 1, 1), max_value=datetime(2999, 12, 31)))  # noqa: DTZ001 - the zone is given
-def test_instants_make_the_round_trip(at: datetime) -> None:
+def test_timestamps_round_trip_at_millisecond_precision(at: datetime) -> None:
     cut = values.truncate_to_milliseconds(at)
     assert values.read_instant(format_timestamp(at)) == cut
 
 
-def test_a_digest_names_bytes() -> None:
+def test_digest_of_returns_the_prefixed_sha256_in_hex() -> None:
     of_abc = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"  # FIPS 180-2, B.1
     assert values.digest_of(b"abc") == values.check_digest(of_abc) == of_abc
 
@@ -66,13 +66,13 @@ def test_a_digest_names_bytes() -> None:
 @pytest.mark.parametrize(
     "text", ["", "sha256:", "sha256:" + "A" * 64, "sha256:" + "a" * 63, "sha512:" + "a" * 64, "a" * 64]
 )
-def test_other_spellings_of_a_digest_are_refused(text: str) -> None:
+def test_a_malformed_digest_is_refused(text: str) -> None:
     with refuses(FormatError, "expected a digest"):
         values.check_digest(text)
 
 
 @pytest.mark.parametrize("text", ["a", "alice", "a.b_c-d9", "acme.example", "0", "a" * 64])
-def test_a_name_is_lower_case_with_signs_only_within(text: str) -> None:
+def test_a_lowercase_name_with_only_inner_punctuation_is_accepted(text: str) -> None:
     assert values.check_name(text) == text
 
 
@@ -94,7 +94,7 @@ def test_malformed_versions_are_refused(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["a", "log.acme.example/1", "Log_a:8443/~b-c", "a" * 128])
-def test_an_origin_is_an_address_without_a_scheme(text: str) -> None:
+def test_a_log_origin_in_the_form_of_a_url_without_a_scheme_is_accepted(text: str) -> None:
     assert values.check_log_origin(text) == text
 
 
@@ -105,12 +105,12 @@ def test_malformed_origins_are_refused(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["!", "https://acme.example/~a?b", "a" * 2048])
-def test_an_address_is_visible_ascii(text: str) -> None:
+def test_a_url_of_visible_ascii_characters_is_accepted(text: str) -> None:
     assert values.check_address(text) == text
 
 
 @pytest.mark.parametrize("text", ["", "a b", "a\n", "a\x7f", "å", "a" * 2049])
-def test_malformed_addresses_are_refused(text: str) -> None:
+def test_malformed_urls_are_refused(text: str) -> None:
     with refuses(FormatError, "expected a URL"):
         values.check_address(text)
 
@@ -130,7 +130,7 @@ def test_malformed_addresses_are_refused(text: str) -> None:
         "ü" * 256,
     ],
 )
-def test_any_path_below_a_directory_names_an_artifact(text: str) -> None:
+def test_a_relative_path_is_accepted_as_an_artifact_name(text: str) -> None:
     assert values.check_artifact_name(text) == text
 
 
@@ -141,6 +141,8 @@ def test_any_path_below_a_directory_names_an_artifact(text: str) -> None:
         *("a\x00", "a\n", "a\x1f", "a\x7f", "a\x9f", "ü" * 256 + "x"),
     ],
 )
-def test_no_artifact_leaves_its_directory_has_a_control_or_exceeds_512_bytes(text: str) -> None:
+def test_an_artifact_name_with_path_traversal_control_characters_or_over_512_bytes_is_refused(
+    text: str,
+) -> None:
     with refuses(FormatError, "expected a relative path"):
         values.check_artifact_name(text)

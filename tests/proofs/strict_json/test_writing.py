@@ -21,12 +21,12 @@ values: st.SearchStrategy[JsonValue] = st.recursive(
 
 @pytest.mark.slow
 @given(values)
-def test_the_bytes_are_those_of_the_independent_canonical_writer(value: JsonValue) -> None:
+def test_the_output_matches_an_independent_canonical_json_writer(value: JsonValue) -> None:
     assert write_json(value) == rfc8785.dumps(value)
     assert read_json(rfc8785.dumps(value)) == value
 
 
-def test_control_characters_are_written_in_the_short_way_where_there_is_one() -> None:
+def test_control_characters_use_short_escapes_where_json_has_them() -> None:
     assert (
         write_json('\x00\x08\t\n\x0b\x0c\r\x1f"\\/\x7f')
         == b'"\\u0000\\b\\t\\n\\u000b\\f\\r\\u001f\\"\\\\/\x7f"'
@@ -57,12 +57,12 @@ CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
 @pytest.mark.parametrize(
     "value", [row[1] for row in CANNOT_BE_WRITTEN], ids=[row[0] for row in CANNOT_BE_WRITTEN]
 )
-def test_a_value_that_could_not_be_read_back_is_a_mistake_of_the_caller(value: object) -> None:
+def test_writing_a_value_that_strict_json_cannot_represent_raises_value_error(value: object) -> None:
     with pytest.raises(ValueError, match="cannot represent"):
         write_json(cast("JsonValue", value))
 
 
-def test_nesting_too_deep_for_any_reader_is_a_mistake_of_the_caller() -> None:
+def test_writing_a_value_that_is_nested_too_deeply_raises_value_error() -> None:
     value: JsonValue = []
     for _ in range(32):
         value = [value]

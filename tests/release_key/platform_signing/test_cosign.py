@@ -66,7 +66,7 @@ def test_a_product_has_images_signed_only_in_its_own_repositories(
         ("v1.0.tag", "ssh-keygen", "object 0123", "tree 0123"),
     ],
 )
-def test_no_file_is_signed_whose_signature_would_pass_for_another_kind(
+def test_the_signing_script_refuses_a_file_whose_signature_could_pass_for_another_format(
     name: str, signer: str, own: str, other: str
 ) -> None:
     with open_workshop(QUORUMSEAL_PRODUCT="widget") as workshop:

@@ -9,7 +9,7 @@ from tests.release_key.platform_signing.releases import Releases
 
 
 @pytest.mark.slow
-def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_anything_else() -> None:
+def test_standard_tools_verify_approved_packages_and_unapproved_ones_are_never_signed() -> None:
     """This is a single test, because every pytest worker would rebuild a shared fixture."""
     if missing := find_missing(FORMATS):
         pytest.skip(f"native signatures, for lack of {', '.join(missing)}")

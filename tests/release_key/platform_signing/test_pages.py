@@ -97,14 +97,14 @@ def reading(programs: str) -> Iterator[Reader]:
         yield Reader(workshop, team.create_organization())
 
 
-def test_the_page_for_windows_works() -> None:
+def test_the_commands_in_the_windows_signing_guide_succeed() -> None:
     with reading("osslsigncode openssl") as alice:
         (alice.directory / "dist/widget.exe").write_bytes(windows_program())
         alice.follow("sign-windows.md")
 
 
 @deep
-def test_the_page_for_java_and_android_works() -> None:
+def test_the_commands_in_the_java_and_android_signing_guide_succeed() -> None:
     token = """mkdir tokens; echo "directories.tokendir = $PWD/tokens" >"$SOFTHSM2_CONF"
         echo 73915482 >../pin
         softhsm2-util --init-token --free --label acme --pin 73915482 --so-pin 654321"""
@@ -113,7 +113,7 @@ def test_the_page_for_java_and_android_works() -> None:
 
 
 @deep
-def test_by_the_page_for_rpm_and_deb_both_apt_and_dnf_take_the_package() -> None:
+def test_apt_and_dnf_accept_packages_signed_by_following_the_linux_guide() -> None:
     with reading("rpmsign createrepo_c dnf apt-ftparchive gpg") as alice:
         alice.follow("sign-linux.md", BUILDS["RPM"], DEB)
         alice.workshop.run("""mkdir -p root/etc/apt root/var/lib/apt/lists/partial
@@ -127,7 +127,7 @@ def test_by_the_page_for_rpm_and_deb_both_apt_and_dnf_take_the_package() -> None
 
 
 @deep
-def test_the_page_for_helm_and_images_works() -> None:
+def test_the_commands_in_the_helm_and_image_signing_guide_succeed() -> None:
     image = 'tar -cf layer.tar widget; crane append --oci-empty-base -f layer.tar -t "$REGISTRY/widget:1.0"'
     with reading("helm gpg crane notation") as alice, serving(REGISTRY, alice.workshop):
         environment = alice.workshop.environment
@@ -138,7 +138,7 @@ def test_the_page_for_helm_and_images_works() -> None:
 
 
 @deep
-def test_the_page_for_git_tags_works() -> None:
+def test_the_commands_in_the_git_tag_signing_guide_succeed() -> None:
     clone = """git config --global user.name alice; git config --global user.email alice@acme.example
         git init ../source; git -C ../source commit --allow-empty -m first"""
     with reading("git ssh-keygen") as alice:

@@ -66,7 +66,7 @@ def _sign(made: ThresholdKey, names: tuple[str, ...]) -> bytes:
     return signing.aggregate(parts)
 
 
-def test_a_new_key_signs_by_any_holders_who_are_enough() -> None:
+def test_any_threshold_of_holders_can_sign_with_a_new_key_and_fewer_cannot() -> None:
     names = ("alice", "bob", "carol", "dan")
     made = _make(3, *names)
     assert all(not list(find_dishonest_dealers(made, name, AGENTS[name])) for name in names)
@@ -76,7 +76,7 @@ def test_a_new_key_signs_by_any_holders_who_are_enough() -> None:
         made.public_key.verify(_sign(made, ("alice", "bob")), b"m")
 
 
-def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
+def test_resharing_keeps_the_public_key_and_lets_the_new_holders_sign() -> None:
     old = _make(2, "alice", "bob", "carol")
     params = _plan(3, "bob", "dan", "erin", "frank", old=("carol", "alice"))
     dealings = tuple(
@@ -93,7 +93,7 @@ def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
     assert wrong.public_key != old.public_key  # by this a new holder sees it, who has no old shares
 
 
-def test_a_dealer_who_deals_wrong_is_named() -> None:
+def test_a_dealer_with_an_invalid_contribution_is_identified() -> None:
     made, other = _make(2, "alice", "bob", "carol"), _make(2, "alice", "bob", "carol")
     alice, bob, carol = made.dealings
     in_bobs_name = deal_new_secret(made.plan, "bob", AGENTS["frank"], RANDOM.randbytes)
@@ -121,7 +121,7 @@ def test_a_dealer_who_encrypts_other_values_than_they_commit_to_is_named(
     assert list(find_dishonest_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
 
 
-def test_the_dealers_are_those_of_the_plan() -> None:
+def test_contributions_that_do_not_match_the_dealers_in_the_dkg_parameters_are_refused() -> None:
     made = _make(2, "alice", "bob", "carol")
     for dealings in (made.dealings[:2], (*made.dealings, made.dealings[0]), made.dealings[::-1]):
         with pytest.raises(QuorumsealError, match="do not match the DKG parameters"):
@@ -130,13 +130,13 @@ def test_the_dealers_are_those_of_the_plan() -> None:
         check_contribution(made.plan, replace(made.dealings[0], dealer="erin"))
 
 
-def test_a_share_opens_for_its_holder_and_no_other() -> None:
+def test_a_key_share_cannot_be_decrypted_by_another_holder() -> None:
     made = _make(2, "alice", "bob")
     with pytest.raises(QuorumsealError, match="cannot be decrypted"):
         open_share(made, "alice", AGENTS["bob"])
 
 
-def test_all_holders_confirm_the_same_key() -> None:
+def test_a_threshold_key_needs_a_valid_confirmation_from_every_holder() -> None:
     names = ("alice", "bob")
     made = _make(2, *names)
     confirmed = replace(made, confirmations=tuple(made.confirm(AGENTS[name]) for name in names))
@@ -147,13 +147,13 @@ def test_all_holders_confirm_the_same_key() -> None:
             replace(made, confirmations=wrong).check_confirmations()
 
 
-def test_a_plan_has_as_many_holders_as_it_needs() -> None:
+def test_dkg_parameters_with_fewer_distinct_holders_than_the_threshold_are_refused() -> None:
     for needed, names in ((3, ("alice", "bob")), (2, ("alice", "alice"))):
         with pytest.raises(QuorumsealError, match="cannot form"):
             _plan(needed, *names)
 
 
-def test_only_as_many_old_holders_as_sign_hand_a_key_on() -> None:
+def test_resharing_needs_a_threshold_of_distinct_current_holders() -> None:
     old = _make(2, "alice", "bob", "carol")
     with pytest.raises(QuorumsealError, match="as a dealer twice"):
         _plan(2, "dan", "erin", old=("alice", "alice"))

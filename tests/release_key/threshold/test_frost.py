@@ -30,7 +30,7 @@ def _draw(drawn: Iterator[str], _size: int) -> bytes:
     return _unhex(next(drawn))
 
 
-def test_every_value_of_the_vector_in_rfc_9591_is_ours() -> None:
+def test_every_computed_value_matches_the_rfc_9591_test_vector() -> None:
     key, message = _unhex(VECTOR["group_public_key"]), _unhex(VECTOR["message"])
     coefficients = [_unhex(VECTOR["group_secret_key"]), *map(_unhex, VECTOR["polynomial"])]
     shares = {int(number): _unhex(share) for number, share in VECTOR["shares"].items()}
@@ -93,7 +93,7 @@ def test_a_second_implementation_makes_the_same_signatures_in_random_ceremonies(
         check_random_ceremony(random)
 
 
-def test_a_wrong_part_is_known_by_its_holder() -> None:
+def test_an_invalid_signature_share_is_refused() -> None:
     random = Random(4)
     coefficients = [reduce_scalar(random.randbytes(64)) for _ in range(2)]
     shares = {number: evaluate(coefficients, number) for number in (1, 2)}
@@ -112,7 +112,7 @@ def test_a_wrong_part_is_known_by_its_holder() -> None:
         signing.check_signature_share(1, part, bytes([1]) + bytes(31))
 
 
-def test_nonces_are_spent_once_whatever_becomes_of_the_part() -> None:
+def test_nonces_cannot_be_reused_even_after_a_failed_signing_attempt() -> None:
     share = reduce_scalar(bytes(range(64)))
     nonces, others = Nonces(share, Random(5).randbytes), Nonces(share, Random(6).randbytes)
     with pytest.raises(QuorumsealError, match="does not match this holder's nonces"):
@@ -121,12 +121,12 @@ def test_nonces_are_spent_once_whatever_becomes_of_the_part() -> None:
         SigningRound(multiply_base(share), b"m", {1: nonces.commitment}).sign_share(1, share, nonces)
 
 
-def test_what_is_no_point_has_no_sum() -> None:
+def test_adding_invalid_curve_points_is_an_error() -> None:
     with pytest.raises(QuorumsealError, match="not a point on"):
         add_points([b"\2" + bytes(31), b"\2" + bytes(31)])
 
 
-def test_points_of_small_order_and_other_spellings_are_refused() -> None:
+def test_a_commitment_with_a_small_order_or_noncanonical_point_is_refused() -> None:
     share = reduce_scalar(bytes(range(64)))
     good = Nonces(share, Random(7).randbytes).commitment
     for wrong in (bytes([1]) + bytes(31), bytes(32), b"\xff" * 32, b"\xee" + b"\xff" * 30 + b"\x7f", b""):

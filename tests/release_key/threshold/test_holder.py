@@ -72,7 +72,7 @@ def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
         (lambda site: after(site, lambda: site.name_holders("alice bob carol dan", 4)), "too few signers"),
     ],
 )
-def test_no_holder_signs_for_what_is_not_released_or_with_former_holders(
+def test_a_holder_refuses_to_sign_an_invalid_release_or_with_outdated_key_shares(
     site: ThresholdHarness, make: Callable[[ThresholdHarness], Request], said: str
 ) -> None:
     asked = make(site)
@@ -80,7 +80,7 @@ def test_no_holder_signs_for_what_is_not_released_or_with_former_holders(
         signs(site, site.holder(), asked)
 
 
-def test_a_release_that_is_revoked_meanwhile_gets_no_more_signatures_even_if_that_is_hidden(
+def test_a_holder_refuses_a_revoked_release_even_if_the_coordinator_rolls_back_the_log(
     site: ThresholdHarness,
 ) -> None:
     asked, holder = site.org.release(), site.holder()
@@ -112,7 +112,7 @@ def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_sh
     assert not is_newer(MADE, MADE, policies)
 
 
-def test_no_holder_signs_by_a_log_that_stands_still(site: ThresholdHarness) -> None:
+def test_a_holder_refuses_to_sign_without_a_recent_witnessed_status(site: ThresholdHarness) -> None:
     later = datetime.now(UTC) + 3 * HOUR
     with pytest.raises(QuorumsealError, match="no recent witnessed status"):
         signs(site, site.holder(now=lambda: later), site.org.release())
@@ -125,7 +125,7 @@ def test_no_holder_signs_other_bytes_under_an_approved_release(site: ThresholdHa
             ask(holder, sign=question_for(holder, asked, message))
 
 
-def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
+def test_a_holder_never_uses_the_same_nonces_for_two_sign_requests(site: ThresholdHarness) -> None:
     asked, holder = site.org.release(), site.holder()
     question = question_for(holder, asked, site.messages(asked)[0])
     assert ask(holder, sign=question).part
@@ -137,7 +137,9 @@ def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
         ask(holder, sign=second)
 
 
-def test_a_machine_that_was_put_back_to_an_earlier_moment_does_not_sign(site: ThresholdHarness) -> None:
+def test_a_holder_refuses_to_sign_if_its_clock_jumped_after_the_nonce_commitment(
+    site: ThresholdHarness,
+) -> None:
     asked, clock = site.org.release(), [datetime.now(UTC)]
     holder = site.holder(now=lambda: clock[-1])
     for moved in (2 * MINUTE, timedelta(seconds=-1)):
@@ -164,7 +166,7 @@ def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: T
         ask(holder, sign=replace(question, signers=(*question.signers, identity)))
 
 
-def test_no_question_makes_a_holder_crash_or_repeat_it(site: ThresholdHarness) -> None:
+def test_a_holder_refuses_malformed_requests_without_crashing_or_echoing_them(site: ThresholdHarness) -> None:
     holder, said = site.holder(), list[str]()
     for question in (b"", b"{}", b"[", b'{"sign":{}}', b'{"deal":null}', b'{"\\u001b[2J":1}', bytes(9 << 20)):
         assert respond_or_refuse(holder, question, said.append).to_json() == {"wrong_dealers": []}
@@ -172,7 +174,9 @@ def test_no_question_makes_a_holder_crash_or_repeat_it(site: ThresholdHarness) -
     assert all(text.isprintable() for text in said)
 
 
-def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHarness) -> None:
+def test_a_holder_takes_part_in_dkg_only_with_unblocked_agent_keys_from_the_policy(
+    site: ThresholdHarness,
+) -> None:
     holder, params, puppets = site.holder(), MADE.plan, plan_for(laptop="/2")
     assert ask(holder, deal=params).dealing
     assert ask(holder, confirm=replace(MADE, confirmations=())).confirmation
@@ -198,13 +202,13 @@ def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHa
         ask(holder, deal=params)
 
 
-def test_who_dealt_wrong_shares_is_named(site: ThresholdHarness) -> None:
+def test_a_holder_reports_the_dealer_that_sent_it_invalid_shares(site: ThresholdHarness) -> None:
     *others, dan = MADE.dealings
     wrong = replace(MADE, dealings=(*others, replace(dan, shares=dan.shares[::-1])))
     assert ask(site.holder(), confirm=wrong).wrong_dealers == ("dan",)
 
 
-def test_a_key_that_a_coordinator_dealt_alone_is_never_this_agents(site: ThresholdHarness) -> None:
+def test_a_holder_does_not_store_a_forged_or_unconfirmed_threshold_key(site: ThresholdHarness) -> None:
     site.kept("alice").delete_key()
     holder, evil = site.holder(), dealt(plan_for(laptop="/2"), "/2")
     no_point = replace(MADE.dealings[0], commitments=(bytes([2]) + bytes(31),) * 3)
@@ -222,7 +226,7 @@ def test_a_key_that_a_coordinator_dealt_alone_is_never_this_agents(site: Thresho
     assert site.kept("alice").find_key() is None
 
 
-def test_a_yes_to_handing_on_is_good_for_one_policy(site: ThresholdHarness) -> None:
+def test_consent_to_reshare_applies_only_to_the_policy_for_which_it_was_given(site: ThresholdHarness) -> None:
     site.name_holders("alice bob carol rita")
     holder, params = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])
     with pytest.raises(QuorumsealError, match="not agreed to reshare"):

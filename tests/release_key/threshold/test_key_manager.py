@@ -53,7 +53,7 @@ def order(site: ThresholdHarness, who: str = "alice carol", by: str = "alice") -
         (lambda _: None, "alice: agent did not respond in time"),
     ],
 )
-def test_enough_holders_sign_and_the_others_are_named(
+def test_signing_succeeds_with_one_faulty_holder_and_reports_that_holder(
     site: ThresholdHarness, change: Change, said: str
 ) -> None:
     asked = site.org.release()
@@ -63,7 +63,7 @@ def test_enough_holders_sign_and_the_others_are_named(
     assert said in site.troubles["alice"]
 
 
-def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
+def test_signing_below_the_threshold_names_the_absent_holders_and_ignores_an_impostor(
     site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = site.org.release()
@@ -78,7 +78,7 @@ def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
     site.sign(asked)
 
 
-def test_a_holder_whose_commitment_is_no_point_is_never_asked(site: ThresholdHarness) -> None:
+def test_a_holder_poll_with_an_invalid_nonce_commitment_is_refused(site: ThresholdHarness) -> None:
     with pytest.raises(QuorumsealError, match="not a valid point"):
         site.call(
             "alice", HOLDER_POLL_RPC, write_message(HolderPoll(shares=MADE.digest, commitment=bytes(64)))
@@ -97,7 +97,7 @@ def test_a_holder_whose_commitment_is_no_point_is_never_asked(site: ThresholdHar
         (lambda _: None, "carol: agent did not respond in time"),
     ],
 )
-def test_a_new_key_names_those_who_keep_it_from_being_made(
+def test_a_failed_key_generation_names_the_holder_that_caused_it(
     site: ThresholdHarness, change: Change, said: str
 ) -> None:
     site.run("alice carol", {"carol": change})
@@ -105,7 +105,7 @@ def test_a_new_key_names_those_who_keep_it_from_being_made(
         order(site).result(MAX_WAIT_SECONDS)
 
 
-def test_only_the_root_has_keys_made_and_not_without_end(
+def test_only_administrators_can_generate_keys_and_the_number_of_unused_keys_is_limited(
     site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(key_manager, "MAX_UNUSED_KEYS", 1)
@@ -117,7 +117,9 @@ def test_only_the_root_has_keys_made_and_not_without_end(
     assert len([paper for paper in site.papers if paper.startswith("sha256:")]) == 2
 
 
-def test_holders_give_a_coordinator_back_the_key_and_no_other(site: ThresholdHarness) -> None:
+def test_a_coordinator_recovers_a_lost_key_record_from_holders_and_ignores_forged_ones(
+    site: ThresholdHarness,
+) -> None:
     site.papers.clear()
     forged = replace(
         MADE, dealings=tuple(replace(contribution, proof=bytes(64)) for contribution in MADE.dealings)
@@ -137,7 +139,7 @@ def test_holders_give_a_coordinator_back_the_key_and_no_other(site: ThresholdHar
     assert site.papers == {KEY.id: write_message(MADE)}
 
 
-def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares_back(
+def test_a_key_is_reshared_once_enough_holders_agree_and_cannot_be_rolled_back(
     site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """dan agrees to the reshare but never contributes, which must not block the reshare."""

@@ -27,7 +27,7 @@ def fetch_signed(team: ProcessOrg, version: str) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="for lack of ssh-keygen")
-def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> None:
+def test_a_threshold_key_signs_releases_before_and_after_resharing(tmp_path: Path) -> None:
     with open_process_org(tmp_path) as team:
         team.create_organization()
         agents = {name: team.spawn(name, "agent run") for name in ("alice", "bob", "carol")}

@@ -20,7 +20,7 @@ def break_glass(team: ProcessOrg, version: str) -> None:
     assert "If no one vetoes it" in team.run("bob", f"approve widget@{version} --yes").text
 
 
-def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_ratified(
+def test_a_break_glass_release_is_published_unless_vetoed_and_expires_unless_ratified(
     team: ProcessOrg,
 ) -> None:
     break_glass(team.create_organization(), "1.0")
@@ -51,7 +51,7 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
     team.run("alice", again)
 
 
-def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) -> None:
+def test_a_ratified_break_glass_release_verifies_as_fully_approved(team: ProcessOrg) -> None:
     break_glass(team.create_organization(), "1.0")
     skip_time(team, PAST_THE_WINDOW)
     owed = team.run("alice", "wait widget@1.0 --json", exit_code=6).json["record"]["next_steps"]

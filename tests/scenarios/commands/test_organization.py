@@ -22,7 +22,7 @@ def give_status(team: ProcessOrg, answer: CommandResult) -> None:
     team.copy_to("consumer", Path(named))
 
 
-def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(team: ProcessOrg) -> None:
+def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     joined = team.run("dave", f"join {line} {PLAIN} --json").json
@@ -48,7 +48,7 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
     assert [person["name"] for person in people if person["until"]] == ["dave"]
 
 
-def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: ProcessOrg) -> None:
+def test_members_are_warned_of_an_expiring_policy_and_renew_it_for_a_year(team: ProcessOrg) -> None:
     soon = datetime.now(UTC).date() + timedelta(days=10)
     rules = team.create_organization().run("alice", "policy show --toml").out
     (team.computer("alice") / "policy.toml").write_text(
@@ -84,7 +84,9 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
     assert team.verify("1.0").exit == 0
 
 
-def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(team: ProcessOrg) -> None:
+def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_releases(
+    team: ProcessOrg,
+) -> None:
     team.create_organization().release("1.0")
     team.run("alice", "list")  # Her replica is the evidence that 1.0 predates the theft.
     theft = datetime.now(UTC).isoformat()

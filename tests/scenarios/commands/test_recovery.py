@@ -74,7 +74,7 @@ def propose_root_of_one(team: ProcessOrg, machine: str) -> str:
     return str(team.run(machine, "policy edit policy.toml --yes --json").json["proposal"])
 
 
-def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -> None:
+def test_administrators_recover_after_two_members_block_all_of_their_keys(team: ProcessOrg) -> None:
     team.create_organization(policy=TWO_OUTSIDE_THE_ROOT).release("1.0", approvers="bob")
     for victim in "alice", "bob", "carol":
         for colluder in "mallory", "trudy":
@@ -94,7 +94,7 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     assert {row["owner"] for row in lost if row["unblocked_at"]} == {"alice", "bob", "carol"}
 
 
-def test_a_thiefs_proposal_is_signed_neither_by_yes_nor_after_the_block(team: ProcessOrg) -> None:
+def test_policy_sign_with_yes_never_signs_a_proposal_made_with_a_stolen_key(team: ProcessOrg) -> None:
     team.create_organization()
     steal_laptop(team, "carol")
     thiefs = propose_root_of_one(team, "thief")
@@ -179,7 +179,9 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     assert team.run("alice", "policy show --trust", exit_code=None).out == ""
 
 
-def test_yes_does_not_invalidate_a_release_only_for_lack_of_evidence(team: ProcessOrg) -> None:
+def test_the_yes_option_refuses_a_key_revocation_that_invalidates_a_release_dated_before_the_theft(
+    team: ProcessOrg,
+) -> None:
     """For alice, who was offline, a release that only the victim witnessed looks like a backdated one."""
     team.create_organization().release("1.0")
     revocation = f"policy edit --revoke-key carol --since {datetime.now(UTC).isoformat()} --yes"
@@ -211,7 +213,7 @@ def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path:
 
 
 @pytest.mark.parametrize(("removed", "expected"), [("bob", None), ("dan", "proposal.not_adopted")])
-def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_removes(
+def test_losing_access_is_read_as_adoption_only_if_the_proposal_removes_that_member(
     tmp_path: Path, removed: str, expected: str | None
 ) -> None:
     def shut_out(_: LogPage) -> LogPage:

@@ -44,7 +44,7 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
     assert acme.verify("1.0").exit == 3
 
 
-def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_lost(acme: ProcessOrg) -> None:
+def test_a_rejected_canceled_or_superseded_request_loses_its_approvals(acme: ProcessOrg) -> None:
     acme.release("1.0", approvers="")
     acme.run("bob", "reject widget@1.0 --reason 'It loses rows.' --yes")
     assert "rejected by bob" in acme.run("carol", "approve widget@1.0 --yes", exit_code=3).text
@@ -67,7 +67,7 @@ def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_los
     }
 
 
-def test_a_request_expires_unless_it_was_extended(acme: ProcessOrg) -> None:
+def test_a_request_expires_at_its_timeout_unless_it_was_extended(acme: ProcessOrg) -> None:
     acme.run("alice", f"request widget@1.0 {acme.build('1.0')} --deadline 3m --yes")
     acme.run("alice", "extend widget@1.0 --deadline 12h --yes")
     acme.run("alice", f"request widget@1.1 {acme.build('1.1')} --deadline 3m --yes")

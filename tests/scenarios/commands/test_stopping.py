@@ -40,7 +40,7 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
     assert verified(acme) == (0, None)
 
 
-def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme: ProcessOrg) -> None:
+def test_a_revoked_release_no_longer_verifies_and_no_command_shows_it_as_published(acme: ProcessOrg) -> None:
     status = acme.computer("consumer") / "status.json"
     before = status.read_bytes()
     acme.run("bob", "revoke widget@1.0 --reason 'It deletes the cache.' --yes")

@@ -11,7 +11,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 pytestmark = pytest.mark.slow
 
 
-def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
+def test_approval_and_audit_work_offline_with_transfer_files(team: ProcessOrg) -> None:
     team.create_organization()
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --reason 'Fixes the parser' --yes")
     team.run("bob", "approve widget@1.0 --yes")
@@ -35,7 +35,7 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
     assert team.run("consumer", f"audit check {transfer} --trust trust.json --json").json["gaps"] == []
 
 
-def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replaced(team: ProcessOrg) -> None:
+def test_a_split_view_is_detected_and_proved_and_the_coordinator_is_replaced(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     team.stop()
     mark_database_as_unmoved(

@@ -55,7 +55,7 @@ def texts(auditor: Auditor, exit_code: int) -> list[str]:
     return [finding["text"] for finding in auditor.findings(exit_code=exit_code)]
 
 
-def test_only_a_quorum_of_administrators_acknowledges_history_and_an_incident(
+def test_acknowledging_unapproved_items_needs_a_quorum_of_administrators(
     team: ProcessOrg, auditor: Auditor, git: str
 ) -> None:
     auditor.start()
@@ -84,7 +84,7 @@ def test_only_a_quorum_of_administrators_acknowledges_history_and_an_incident(
     auditor.stop()
 
 
-def test_a_coordinator_that_withholds_or_replaces_the_list_cannot_turn_an_incident_into_history(
+def test_withholding_or_replacing_the_shipped_list_cannot_clear_an_incident(
     team: ProcessOrg, auditor: Auditor, git: str
 ) -> None:
     """Without the old list, ``--accept`` would draft a list that forgets the incidents in it."""

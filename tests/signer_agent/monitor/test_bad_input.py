@@ -77,7 +77,7 @@ def assert_fails_alone(world: World, broken: str, healthy: Registry) -> None:
 
 @each_kind
 @pytest.mark.parametrize("make_page", BAD_PAGES.values(), ids=[*BAD_PAGES])
-def test_a_bad_response_gives_cannot_tell_and_does_not_stop_other_locations(
+def test_a_bad_response_makes_the_check_incomplete_and_does_not_stop_other_locations(
     world: World, monkeypatch: pytest.MonkeyPatch, kind: str, make_page: Callable[[Registry], Page]
 ) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LISTING_BYTES", LIMIT)
@@ -88,7 +88,7 @@ def test_a_bad_response_gives_cannot_tell_and_does_not_stop_other_locations(
 
 
 @each_kind
-def test_a_registry_that_is_down_gives_cannot_tell(world: World, kind: str) -> None:
+def test_an_unreachable_registry_makes_the_check_incomplete(world: World, kind: str) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         broken = Registry(kind)
@@ -98,7 +98,9 @@ def test_a_registry_that_is_down_gives_cannot_tell(world: World, kind: str) -> N
 
 
 @each_kind
-def test_a_slow_registry_gives_cannot_tell(world: World, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+def test_a_registry_timeout_makes_the_check_incomplete(
+    world: World, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
     registry, finished = world.start(kind, "1.0.0"), threading.Event()
     registry.break_listing(lambda: Page() if finished.wait(30) else registry.listing())
@@ -107,7 +109,9 @@ def test_a_slow_registry_gives_cannot_tell(world: World, monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize("kind", ["github", "oci"])
-def test_endless_pages_give_cannot_tell(world: World, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+def test_endless_pagination_makes_the_check_incomplete(
+    world: World, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
     registry = world.start(kind, "1.0.0")
     registry.break_listing(
@@ -136,7 +140,7 @@ def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: World,
 
 @each_kind
 @pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\ud800", "3\udc80"], ids=ascii)
-def test_a_name_with_control_characters_gives_cannot_tell_and_hides_nothing(
+def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_finding(
     world: World, kind: str, name: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
@@ -153,7 +157,9 @@ def test_a_name_with_control_characters_gives_cannot_tell_and_hides_nothing(
 @pytest.mark.parametrize(
     "name", ["2\u202e1", "2" * 5000, "2$(id)'", "--2"], ids=["bidi", "long", "shell", "dash"]
 )
-def test_a_misleading_name_is_reported_and_can_be_listed(world: World, kind: str, name: str) -> None:
+def test_a_misleading_version_name_is_printed_safely_and_can_be_added_to_the_shipped_list(
+    world: World, kind: str, name: str
+) -> None:
     registry = world.start(kind, "1.0.0")
     registry.publish(name, "malware")
     digest = {"Docker-Content-Digest": f"sha256:{sha256(b'')}"}
@@ -166,7 +172,9 @@ def test_a_misleading_name_is_reported_and_can_be_listed(world: World, kind: str
 
 @each_kind
 @pytest.mark.parametrize("is_date", [False, True])
-def test_a_host_is_left_alone_until_its_retry_time(world: World, kind: str, is_date: bool) -> None:
+def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
+    world: World, kind: str, is_date: bool
+) -> None:
     registry, later = world.start(kind, "1.0.0"), datetime.now(UTC) + timedelta(minutes=5)
     registry.break_listing(
         Page(status=429, headers={"Retry-After": format_datetime(later) if is_date else "300"})
@@ -230,7 +238,7 @@ def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: World) -> None:
 
 
 @each_kind
-def test_a_private_address_is_refused_unless_it_is_under_fetch(world: World, kind: str) -> None:
+def test_a_private_ip_address_is_refused_unless_the_fetch_setting_allows_it(world: World, kind: str) -> None:
     registry = world.start(kind, "1.0.0")
     world.fetch_prefixes.clear()
     world.run(exit_code=7)

@@ -27,7 +27,9 @@ sys.exit(main(sys.argv[1:]))
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_single_maintainer_needs_two_commands(world: World, kind: str) -> None:
+def test_the_monitor_detects_new_and_replaced_versions_without_an_organization(
+    world: World, kind: str
+) -> None:
     registry = world.add_registry(kind)
     registry.publish("1.0.0")
     accepted = world.run(f"{shlex.quote(registry.location)} --accept --yes", exit_code=0, alone=True)
@@ -43,7 +45,7 @@ def test_a_single_maintainer_needs_two_commands(world: World, kind: str) -> None
     world.run(exit_code=3, alone=True)
 
 
-def test_a_single_maintainer_needs_no_optional_dependency(world: World) -> None:
+def test_the_monitor_runs_without_an_organization_and_without_optional_dependencies(world: World) -> None:
     registries = [world.add_registry(kind) for kind in KINDS]
     for registry in registries:
         registry.publish("1.0.0")
@@ -74,7 +76,9 @@ def test_a_rollback_of_latest_is_found_without_approvals(world: World) -> None:
     assert "widget@1.1.0 latest" in world.run(exit_code=3, alone=True).out
 
 
-def test_nothing_is_accepted_without_a_confirmation_or_a_listing(world: World) -> None:
+def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_listing_fails(
+    world: World,
+) -> None:
     registry = world.add_registry("pypi")
     registry.publish("1.0")
     registry.break_listing(Page(status=404))
@@ -85,19 +89,19 @@ def test_nothing_is_accepted_without_a_confirmation_or_a_listing(world: World) -
 
 
 @pytest.mark.parametrize("content", [None, "", "damaged\n", f'["ftp:x", "1", "{"0" * 64}", "kept"]\n'])
-def test_a_missing_or_invalid_list_is_never_a_success(world: World, content: str | None) -> None:
+def test_a_missing_or_invalid_shipped_list_makes_the_monitor_fail(world: World, content: str | None) -> None:
     if content is not None:
         (world.directory / "shipped.txt").write_text(content)
     world.run(exit_code=2, alone=True)
 
 
-def test_a_damaged_ledger_is_never_a_success(world: World) -> None:
+def test_a_damaged_ledger_makes_the_monitor_fail(world: World) -> None:
     world.start("pypi", "1.0")
     (world.directory / "monitor.sqlite").write_bytes(b"damaged" * 100)
     assert "ledger" in world.run(exit_code=7).err
 
 
-def test_the_table_lists_everything_with_its_approval(world: World) -> None:
+def test_the_all_option_lists_every_item_with_its_approval_as_text_csv_and_json(world: World) -> None:
     registry = world.start("npm")
     request = world.ship(registry, "1.0.0")
     approved_at = world.org.now

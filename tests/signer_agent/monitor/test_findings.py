@@ -88,7 +88,7 @@ def test_an_approval_during_the_check_causes_no_finding(world: World) -> None:
 @pytest.mark.parametrize(
     "name", ["1.0", "v1", "v1.0", "v1.0-fix", "latest", "refs/heads/v1", "refs/heads/v1.0"]
 )
-def test_another_commit_cannot_take_a_name_of_an_approved_version(
+def test_an_unapproved_commit_under_a_ref_named_like_an_approved_version_is_critical(
     world: World, name: str, tags_start_requests: bool | None
 ) -> None:
     registry = world.start("git", tags_start_requests=tags_start_requests)
@@ -117,7 +117,7 @@ def test_a_tag_that_starts_a_request_is_ignored_until_its_version_is_approved(wo
     assert not any(row.is_late for row in world.check().rows)
 
 
-def test_a_kept_tag_cannot_move_even_if_tags_start_requests(world: World) -> None:
+def test_moving_a_tag_listed_as_kept_is_critical_even_if_tags_start_requests(world: World) -> None:
     registry = world.start("git", "1.0")
     registry.publish("v0.9")
     world.acknowledge(Label.KEPT)
@@ -220,7 +220,9 @@ def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: World
 
 @each_kind
 @pytest.mark.parametrize("was_approved", [False, True])
-def test_kept_never_overrides_a_revocation(world: World, kind: str, was_approved: bool) -> None:
+def test_a_revoked_release_is_critical_even_if_it_is_listed_as_kept(
+    world: World, kind: str, was_approved: bool
+) -> None:
     registry = world.start(kind)
     world.ship(registry, "1.0.0", "release" if was_approved else "break-glass")
     world.acknowledge(Label.KEPT, Status.APPROVED if was_approved else Status.UNAPPROVED)
@@ -229,7 +231,7 @@ def test_kept_never_overrides_a_revocation(world: World, kind: str, was_approved
     world.expect("critical: * was revoked*, but is still served.")
 
 
-def test_a_bad_item_never_becomes_approved(world: World) -> None:
+def test_an_item_listed_as_bad_stays_critical_after_it_is_approved(world: World) -> None:
     registry = world.start("pypi")
     registry.publish("1.0")
     world.acknowledge(Label.BAD)
@@ -335,7 +337,7 @@ def test_the_bytes_of_a_rejected_or_open_request_are_not_approved(world: World) 
     world.expect("critical: * was not approved.")
 
 
-def test_a_release_that_a_new_log_dropped_needs_a_kept_line(world: World) -> None:
+def test_a_release_that_a_new_log_dropped_is_critical_until_it_is_listed_as_kept(world: World) -> None:
     world.start("pypi", "1.0")
     world.org.change()
     proposal = world.org.propose(log=witnessed_log(origin="log.acme.example/2"), seen=FIRST_HEAD)
@@ -357,7 +359,7 @@ def test_two_products_can_share_a_location(world: World) -> None:
     world.expect("critical: *2.0* was revoked*", "critical: *3.0* was not approved.")
 
 
-def test_a_receipt_cannot_approve_bytes(world: World) -> None:
+def test_unapproved_bytes_are_critical_even_with_a_delivery_receipt(world: World) -> None:
     registry = world.start("pypi", publisher="pub")
     report(world.org, world.approve(registry, "1.0"), "started delivered", target="pypi")
     registry.publish("1.0", "malware")
@@ -434,7 +436,7 @@ def test_a_policy_without_readable_targets_makes_the_check_incomplete(world: Wor
     world.run(exit_code=7)
 
 
-def test_accept_drafts_bad_and_a_draft_ends_no_finding(world: World) -> None:
+def test_accept_drafts_new_items_as_bad_and_the_unsigned_draft_clears_no_finding(world: World) -> None:
     registry = world.start("pypi", "1.0")
     registry.publish("0.9")
     world.check()

@@ -13,7 +13,9 @@ from signer_agent.monitor.npm import read_packument
 from tests.signer_agent.monitor.fake_world import Page, World
 
 
-def test_deprecating_a_revoked_version_does_not_excuse_a_dist_tag_that_points_to_it(world: World) -> None:
+def test_a_dist_tag_that_points_to_a_revoked_version_is_critical_even_if_it_is_deprecated(
+    world: World,
+) -> None:
     registry = world.start("npm", "1.0.0", "1.1.0")
     world.approve(registry, "1.1.0", "revoke")
     registry.withdrawn.add("1.1.0")
@@ -24,7 +26,7 @@ def test_deprecating_a_revoked_version_does_not_excuse_a_dist_tag_that_points_to
     world.expect()
 
 
-def test_a_hold_does_not_excuse_moving_latest_back(world: World) -> None:
+def test_moving_latest_back_from_a_release_that_is_only_on_hold_is_critical(world: World) -> None:
     registry = world.start("npm", "1.0.0", "1.1.0")
     registry.dist_tags["latest"] = "1.1.0"
     world.expect()
@@ -49,9 +51,7 @@ def test_the_attacker_cannot_choose_the_version_to_which_a_tag_is_restored(world
 
 
 @pytest.mark.parametrize("url", ["git+https://git.acme.example/evil", "https://git.acme.example/evil.git"])
-def test_a_tarball_url_outside_the_registry_is_not_covered_by_an_earlier_check(
-    world: World, url: str
-) -> None:
+def test_changing_a_tarball_url_to_another_host_after_a_check_is_critical(world: World, url: str) -> None:
     registry = world.start("npm")
     registry.publish("0.1.0")
     world.acknowledge(Label.KEPT)
@@ -89,7 +89,9 @@ def test_an_unexpected_error_at_one_location_hides_no_finding_at_another(
 
 
 @pytest.mark.parametrize("remedy", ["undeprecate", "remove", "patch"])
-def test_deprecating_the_good_version_exposes_a_deprecated_bad_one(world: World, remedy: str) -> None:
+def test_a_deprecated_bad_version_is_critical_once_the_good_version_is_also_deprecated(
+    world: World, remedy: str
+) -> None:
     registry = world.start("npm", "1.0.0")
     registry.publish("1.0.1")
     world.acknowledge(Label.BAD)
@@ -132,7 +134,7 @@ def test_an_approved_image_that_is_listed_as_bad_is_bad_under_every_tag(world: W
     world.expect("critical: The tag latest * is listed as bad, but is still served.")
 
 
-def test_a_bad_tag_for_an_approved_image_does_not_condemn_the_image(world: World) -> None:
+def test_listing_one_tag_as_bad_causes_no_finding_for_other_tags_of_an_approved_image(world: World) -> None:
     registry = world.start("oci", "1.1.0")
     registry.publish("9.9.9", "1.1.0")
     world.acknowledge(Label.BAD)
@@ -157,7 +159,7 @@ def test_known_image_tags_are_read_before_new_ones(world: World) -> None:
     assert "/v2/widget/manifests/10.0.0" in [path for path, _, _ in registry.requests[:14]]
 
 
-def test_a_first_check_does_not_draft_an_incident_as_kept(world: World) -> None:
+def test_accept_labels_unapproved_items_as_bad_by_default_even_on_the_first_check(world: World) -> None:
     world.start("pypi", "1.0.0").publish("6.6.6")
     world.run("--accept --yes", exit_code=0)
     assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.BAD]
@@ -174,7 +176,7 @@ def test_a_companion_file_that_is_too_large_to_download_is_unapproved(world: Wor
     world.expect("critical: The file 1.0.0/SHA256SUMS * was not approved.")
 
 
-def test_holding_the_good_version_does_not_hide_that_a_bad_one_is_selected(world: World) -> None:
+def test_a_bad_version_that_npm_can_select_is_critical_while_the_good_one_is_on_hold(world: World) -> None:
     registry = world.start("npm", "1.0.0")
     registry.publish("1.0.1")
     world.acknowledge(Label.BAD)
@@ -183,7 +185,7 @@ def test_holding_the_good_version_does_not_hide_that_a_bad_one_is_selected(world
     world.expect("critical: The version 1.0.1 * npm can still select it, *")
 
 
-def test_a_deprecated_bad_version_is_exposed_only_if_no_good_patch_follows(world: World) -> None:
+def test_a_deprecated_bad_version_is_critical_only_if_no_good_patch_version_follows(world: World) -> None:
     registry = world.start("npm", "1.0.0", "1.1.2")
     registry.publish("1.1.1")
     world.acknowledge(Label.BAD)
@@ -212,7 +214,9 @@ def test_ordinary_branches_cause_no_finding_even_after_a_bad_tag_had_their_name(
 @pytest.mark.parametrize(
     ("kind", "bad", "new"), [("github", "1.1.0", "v1.1.0"), ("oci", "1.1.0-alpine", "latest")]
 )
-def test_renaming_a_tag_does_not_revive_a_bad_release(world: World, kind: str, bad: str, new: str) -> None:
+def test_a_release_listed_as_bad_stays_critical_after_its_tag_is_renamed(
+    world: World, kind: str, bad: str, new: str
+) -> None:
     registry = world.start(kind, "1.1.0")
     registry.builds = {bad: "1.1.0"}
     world.acknowledge(Label.BAD, Status.APPROVED)
@@ -223,7 +227,9 @@ def test_renaming_a_tag_does_not_revive_a_bad_release(world: World, kind: str, b
 
 
 @pytest.mark.parametrize("path", ["mallory/evil.git", "mallory/evil#/-/widget.tgz", "npm/../mallory/evil"])
-def test_a_git_repository_on_the_host_of_the_registry_is_not_its_tarball(path: str) -> None:
+def test_a_tarball_url_that_names_a_git_repository_on_the_registry_host_changes_the_fingerprint(
+    path: str,
+) -> None:
     def fingerprint(url: str) -> str:
         manifest = {"name": "widget", "version": "1.0.0", "dist": {"integrity": "sha512-a", "tarball": url}}
         document = json.dumps({"versions": {"1.0.0": manifest}}).encode()

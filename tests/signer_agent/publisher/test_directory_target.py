@@ -87,7 +87,9 @@ def test_a_missing_directory_is_not_created(tmp_path: Path, files: list[Path]) -
 
 
 @pytest.mark.parametrize(("arguments", "code"), [([], 2), (["--help"], 0), (["directory", "/", "file"], 2)])
-def test_a_person_who_runs_the_program_gets_its_help(tmp_path: Path, arguments: list[str], code: int) -> None:
+def test_running_quorumseal_target_by_hand_prints_its_help(
+    tmp_path: Path, arguments: list[str], code: int
+) -> None:
     result = run_program(tmp_path, "quorumseal-target", *arguments)
     assert (result.exit, "only a publisher should run it" in result.text) == (code, True)
 

@@ -86,7 +86,7 @@ def install_with_npm(project: Path, registry: NpmRegistry) -> str:
     return run_program(project, "node", "-p", "require('@acme/widget')").text
 
 
-def test_three_approvals_take_a_jobs_files_to_pip_npm_and_a_web_server_until_a_revocation(
+def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn_on_revocation(
     team: ProcessOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in [name for name in os.environ if name.lower().startswith("npm_config_")]:

@@ -122,7 +122,7 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         ([npm_manifest(), link("package/README.md", "/proc/self/environ")], "README.md"),
     ],
 )
-def test_a_package_that_would_steer_npm_is_refused_before_any_request(
+def test_a_package_with_a_mismatched_or_unsafe_manifest_is_refused_before_any_http_request(
     tmp_path: Path, recorder: tuple[str, list[str]], members: list[bytes], says: str
 ) -> None:
     (tmp_path / "widget.tgz").write_bytes(tgz(*members))
@@ -190,7 +190,7 @@ def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_p
     assert len(uploads) == 1
 
 
-def test_publishing_takes_nothing_from_the_publishers_files_and_changes_none(tmp_path: Path) -> None:
+def test_npm_publish_neither_leaks_nor_modifies_local_files_of_the_publisher(tmp_path: Path) -> None:
     """npm would read the Git repository around its cache, and make the file that bin names executable."""
     private = tmp_path / "private"
     private.touch(0o600)

@@ -91,7 +91,7 @@ def test_an_unreachable_relay_or_a_password_in_its_url_is_a_failure(
 @pytest.mark.parametrize(
     ("name", "member"), [("widget.tgz", ".git/HEAD"), (".gitattributes", "a"), ('"\\056git".tgz', "a")]
 )
-def test_a_file_that_would_steer_git_or_the_workflow_is_not_relayed(
+def test_a_file_that_could_manipulate_git_or_the_workflow_is_not_relayed(
     tmp_path: Path, relay: str, name: str, member: str
 ) -> None:
     require("npm")
