@@ -8,7 +8,6 @@ authority to trust. If the policy listed the authorities, someone who wanted to 
 choose one.
 """
 
-import secrets
 import threading
 from pathlib import Path
 from typing import Final, Self
@@ -23,9 +22,9 @@ from quorumseal.interop.rfc3161 import (
     MAX_RESPONSE_BYTES,
     RESPONSE_FILE,
     SERVICE,
+    build_request,
     load_root,
     open_timestamp_response,
-    write_request,
 )
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
@@ -36,7 +35,6 @@ from quorumseal.system.settings import reading_settings
 MAX_CALL_SECONDS: Final = 10.0
 _COMMIT_FILE: Final = "commit.json"
 """This file is published for ``openssl ts -verify``. Quorumseal reads the commit entry from the bundle."""
-_NONCE_BITS: Final = 128
 _HEADERS: Final = {"Content-Type": "application/timestamp-query", "Accept": "application/timestamp-reply"}
 
 
@@ -58,15 +56,16 @@ class TimestampAuthority(Frozen):
 
     def fetch_response(self, message: bytes) -> bytes:
         """Request a timestamp for ``message``, and return the verified response in DER encoding."""
-        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)
+        request, client = build_request(message), HttpClient(seconds=MAX_CALL_SECONDS)
         try:
-            request = write_request(message, nonce)
-            response = client.call("POST", self.address, _HEADERS, request, max_bytes=MAX_RESPONSE_BYTES)
+            response = client.call(
+                "POST", self.address, _HEADERS, request.as_bytes(), max_bytes=MAX_RESPONSE_BYTES
+            )
         except HttpRequestError as error:
             raise self._unreachable_error(str(error)) from None
         if response.status != 200:
             raise self._unreachable_error(f"HTTP status {response.status}")
-        return open_timestamp_response(response.body, message, self.root, nonce=nonce).answer
+        return open_timestamp_response(response.body, message, self.root, nonce=request.nonce).answer
 
     def _unreachable_error(self, cause: str) -> UserFacingError:
         reason = f"Cannot get a timestamp from {self.address.host} ({cause})"

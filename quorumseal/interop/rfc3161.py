@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds RFC 3161 timestamp requests, and verifies responses against a pinned root certificate.
 
-The ``rfc3161-client`` library verifies the CMS structure and the signature. This module adds what the library
-leaves out: it restricts the hash algorithms, requires exactly one signer, checks that every certificate was
-valid at the time in the timestamp, and reads the fractional seconds of that time.
+The ``rfc3161-client`` library encodes the request, and verifies the CMS structure and the signature of the
+response. This module adds what the library leaves out: it restricts the hash algorithms, requires exactly one
+signer, checks that every certificate was valid at the time in the timestamp, and reads the fractional seconds
+of that time.
 """
 
 import re
@@ -15,7 +16,15 @@ from typing import Final
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.x509.oid import ExtendedKeyUsageOID
-from rfc3161_client import TimeStampResponse, VerificationError, VerifierBuilder, decode_timestamp_response
+from rfc3161_client import (
+    HashAlgorithm,
+    TimeStampRequest,
+    TimestampRequestBuilder,
+    TimeStampResponse,
+    VerificationError,
+    VerifierBuilder,
+    decode_timestamp_response,
+)
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
@@ -34,7 +43,6 @@ RESPONSE_FILE: Final = "commit.tsr"
 _SHA256: Final = "2.16.840.1.101.3.4.2.1"
 _SHA2: Final = frozenset({_SHA256, "2.16.840.1.101.3.4.2.2", "2.16.840.1.101.3.4.2.3"})
 _GRANTED: Final = bytes.fromhex("3003020100")
-_SHA256_ALGORITHM: Final = bytes.fromhex("300d06096086480165030402010500")
 _CERTIFICATES: Final = 0xA0
 _TIME: Final = re.compile(rb"([0-9]{14})(?:\.([0-9]{0,5}[1-9]))?Z")
 _REASONS: Final = {
@@ -72,13 +80,9 @@ def load_root(path: str) -> x509.Certificate:
     return root
 
 
-def write_request(message: bytes, nonce: int) -> bytes:
-    """Return a version 1 ``TimeStampReq`` for ``message`` that also requests the signer's certificate."""
-    imprint = _SHA256_ALGORITHM + der.encode_der(der.OCTET_STRING, sha256(message).digest())
-    number = der.encode_der(der.INTEGER, nonce.to_bytes(nonce.bit_length() // 8 + 1))
-    return der.encode_der(
-        der.SEQUENCE, b"\x02\x01\x01" + der.encode_der(der.SEQUENCE, imprint) + number + b"\x01\x01\xff"
-    )
+def build_request(message: bytes) -> TimeStampRequest:
+    """Return a request for ``message`` that has a random nonce and asks for the signer's certificate."""
+    return TimestampRequestBuilder(message, HashAlgorithm.SHA256, nonce=True, cert_req=True).build()
 
 
 def open_timestamp_response(

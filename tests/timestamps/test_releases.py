@@ -18,7 +18,7 @@ from coordinator.services.context import ServiceContext
 from coordinator.services.timestamps import TimestampAuthority, make_files
 from quorumseal.errors import UserFacingError
 from quorumseal.interop import der
-from quorumseal.interop.rfc3161 import write_request
+from quorumseal.interop.rfc3161 import build_request
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.replay.ceremony_state import load_ceremony
@@ -74,7 +74,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
 
 def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path) -> None:
     real = RealAuthority(tmp_path)
-    real.lie = real.answer(write_request(b"commit", 1))
+    real.lie = real.answer(build_request(b"commit").as_bytes())
     with real.serving() as url, pytest.raises(UserFacingError, match="does not match the request"):
         TimestampAuthority(address=parse_http_url(url), root=real.root.certificate).fetch_response(b"commit")
 

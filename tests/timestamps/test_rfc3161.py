@@ -15,9 +15,9 @@ from quorumseal.frozen import Frozen
 from quorumseal.interop import der
 from quorumseal.interop.rfc3161 import (
     MAX_RESPONSE_BYTES,
+    build_request,
     load_root,
     open_timestamp_response,
-    write_request,
 )
 from tests.timestamps.authorities import (
     FakeAuthority,
@@ -65,8 +65,10 @@ def proved(world: Authorities, token: bytes, nonce: int | None = None) -> dateti
 
 def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: Path) -> None:
     real, before = RealAuthority(tmp_path, chain=True), datetime.now(UTC)
-    answer = real.answer(write_request(MESSAGE, NONCE))
-    stamp = open_timestamp_response(answer, MESSAGE, real.root.certificate, nonce=NONCE)
+    request = build_request(MESSAGE)
+    assert request.nonce not in (None, build_request(MESSAGE).nonce)
+    answer = real.answer(request.as_bytes())
+    stamp = open_timestamp_response(answer, MESSAGE, real.root.certificate, nonce=request.nonce)
     assert before + timedelta(seconds=1) < stamp.latest < datetime.now(UTC) + timedelta(seconds=2)
     assert open_timestamp_response(stamp.answer, MESSAGE, real.root.certificate) == stamp
 
@@ -246,7 +248,9 @@ def test_an_answer_to_another_question_is_refused(world: Authorities) -> None:
 
 
 def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
-    question = write_request(MESSAGE, NONCE).replace(bytes.fromhex("0402010500"), bytes.fromhex("0402030500"))
+    question = (
+        build_request(MESSAGE).as_bytes().replace(bytes.fromhex("0402010500"), bytes.fromhex("0402030500"))
+    )
     with pytest.raises(UserFacingError, match="rejected the request"):
         open_timestamp_response(world.real.answer(question), MESSAGE, world.real.root.certificate)
 
