@@ -7,12 +7,13 @@ is fast and cannot read a key.
 
 import re
 import sys
-from argparse import SUPPRESS, Action, ArgumentParser, _AppendAction
+from argparse import SUPPRESS, Action, ArgumentParser
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from shlex import quote
 from typing import Final
+
+import shtab
 
 from quorumseal.cli.command_table import COMMANDS, GROUPS, load_command
 from quorumseal.errors import ExitCode
@@ -35,7 +36,11 @@ EXIT_MEANINGS: Final = {
 
 @cache
 def arguments_of(command: str) -> tuple[Action, ...]:
-    parser = ArgumentParser(add_help=False)
+    return _declare_arguments(ArgumentParser(add_help=False), command)
+
+
+def _declare_arguments(parser: ArgumentParser, command: str) -> tuple[Action, ...]:
+    """Add a command's arguments to a parser, and return those that the help shows."""
     load_command(command).add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="print the result as JSON")
     # argparse has no public way to list a parser's arguments.
@@ -70,78 +75,26 @@ def value_of(argument: Action) -> str:
     return "" if argument.nargs == 0 else str(argument.metavar or argument.dest.upper())
 
 
-def is_path(argument: Action) -> bool:
-    return bool(_PATHS.match(value_of(argument)))
+def _add_commands(parser: ArgumentParser, group: str) -> None:
+    """Add a subparser for each command, which shtab needs. The program itself has no subparsers."""
+    subparsers = parser.add_subparsers()
+    for word, summary in words_after(group).items():
+        name, subparser = f"{group} {word}".strip(), subparsers.add_parser(word, help=summary)
+        if name in GROUPS:
+            _add_commands(subparser, name)
+            continue
+        for argument in _declare_arguments(subparser, name):
+            if _PATHS.match(value_of(argument)):
+                argument.complete = shtab.FILE  # type: ignore[attr-defined]
 
 
-def choices_of(command: str) -> str:
-    return " ".join(choice for action in positionals_of(command) for choice in action.choices or ())
-
-
-def write_bash() -> Iterator[str]:
-    yield f"# {_NOTICE}\n_quorumseal() {{"
-    yield '    local word=${COMP_WORDS[COMP_CWORD]} before="${COMP_WORDS[*]:1:COMP_CWORD-1} " words= options='
-    yield "    case $before in"
-    for group in ("", *GROUPS):
-        yield f"    '{group} ') words='{' '.join(words_after(group))}' options=--help ;;"
-    for command in COMMANDS:
-        options = " ".join(option for option, _ in options_of(command))
-        yield f"    '{command} '*) options='{options} --help' ;;"
-    yield "    esac\n    case $before in"
-    for command in filter(choices_of, COMMANDS):
-        yield f"    '{command} ') words='{choices_of(command)}' ;;"
-    yield "    esac\n    [[ $word != -* ]] || words=$options"
-    yield '    COMPREPLY=($(compgen -W "$words" -- "$word"))\n}'
-    yield "complete -o default -F _quorumseal quorumseal # If no word matches, complete a file name."
-
-
-def _zsh_value(argument: Action) -> str:
-    offered = (
-        f"({' '.join(argument.choices)})" if argument.choices else "_files" if is_path(argument) else "()"
-    )
-    name = value_of(argument).replace(":", r"\:")
-    return f":{name}:{offered}" if name else ""
-
-
-def write_zsh() -> Iterator[str]:
-    yield f'#compdef quorumseal\n# {_NOTICE}\nlocal -a following\ncase "${{words[2,CURRENT-1]}} " in'
-    for group in ("", *GROUPS):
-        yield f"'{group} ')\n    following=("
-        yield from (f"        {quote(f'{word}:{summary}')}" for word, summary in words_after(group).items())
-        yield "    )\n    _describe command following ;;"
-    for command in COMMANDS:
-        count = len(command.split())
-        yield f"'{command} '*)\n    shift {count} words\n    (( CURRENT -= {count} ))\n    _arguments -S \\"
-        for option, action in options_of(command):
-            repeat = "*" if isinstance(action, _AppendAction) else ""
-            summary = re.sub(r"[][\\]", r"\\\g<0>", help_of(action))
-            yield f"        {quote(f'{repeat}{option}[{summary}]{_zsh_value(action)}')} \\"
-        for action in positionals_of(command):
-            yield f"        {quote(('*' if action.nargs in ('*', '+') else '') + _zsh_value(action))} \\"
-        yield "        '--help[show help for this command]' ;;"
-    yield "esac"
-
-
-def write_fish() -> Iterator[str]:
-    yield f"# {_NOTICE}\nfunction __quorumseal_after # Succeeds if the words so far match a pattern."
-    yield "    set -l before (commandline -opc)"
-    yield '    string match -q -- $argv[1] "$before[2..-1] "\nend'
-    yield "complete -c quorumseal -f\ncomplete -c quorumseal -l help -d 'show help for this command'"
-
-    def after(pattern: str) -> str:
-        return f"""complete -c quorumseal -n '__quorumseal_after "{pattern}"'"""
-
-    for group in ("", *GROUPS):
-        for word, summary in words_after(group).items():
-            yield f"{after(f'{group} ')} -a {word} -d {quote(summary)}"
-    for command in COMMANDS:
-        if choices_of(command):
-            yield f"{after(f'{command} ')} -a '{choices_of(command)}'"
-        if any(map(is_path, positionals_of(command))):
-            yield f"{after(f'{command} *')} -F"
-        for option, action in options_of(command):
-            value = " -rF" if is_path(action) else " -x" if value_of(action) else ""
-            yield f"{after(f'{command} *')} -l {option.removeprefix('--')}{value} -d {quote(help_of(action))}"
+def write_completion(shell: str) -> list[str]:
+    parser = ArgumentParser("quorumseal")
+    _add_commands(parser, "")
+    lines = shtab.complete(parser, shell, preamble=f"# {_NOTICE}").splitlines()
+    if shell == "bash":  # If no word matches, bash should complete a file name.
+        lines.append("complete -o default -F _shtab_quorumseal quorumseal")
+    return lines
 
 
 def _roff(text: str) -> str:
@@ -190,9 +143,9 @@ def write_manual() -> Iterator[str]:
 
 if __name__ == "__main__":
     for name, lines in {
-        "bash-completion/completions/quorumseal": write_bash(),
-        "zsh/site-functions/_quorumseal": write_zsh(),
-        "fish/vendor_completions.d/quorumseal.fish": write_fish(),
+        "bash-completion/completions/quorumseal": write_completion("bash"),
+        "zsh/site-functions/_quorumseal": write_completion("zsh"),
+        "fish/vendor_completions.d/quorumseal.fish": write_completion("fish"),
         "man/man1/quorumseal.1": write_manual(),
     }.items():
         file = Path(sys.argv[1], name)

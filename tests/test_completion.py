@@ -17,11 +17,17 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
         ("key ", "rotate offline block"),
         ("verify widget.tar.gz --tr", "--trust"),
         ("export policy ky", "kyverno"),
-        ("verify --trust ", ""),  # With no suggestions, bash completes file names.
+        ("verify --trust ", "trust.json"),
+        ("request widget@1.0 tr", "trust.json"),
         ("coordinator init --dem", ""),  # This option is also hidden from the help.
     ],
 )
-def test_bash_completion_offers_matching_commands_and_options(typed: str, offered: str) -> None:
-    script = 'source "$0"; COMP_WORDS=(quorumseal "$@") COMP_CWORD=$#; _quorumseal; echo "${COMPREPLY[*]}"'
+def test_bash_completion_offers_matching_commands_and_options(
+    tmp_path: Path, typed: str, offered: str
+) -> None:
+    (tmp_path / "trust.json").touch()
+    script = (
+        'source "$0"; COMP_WORDS=(quorumseal "$@") COMP_CWORD=$#; _shtab_quorumseal; echo "${COMPREPLY[*]}"'
+    )
     words = ["bash", "-c", script, str(COMPLETION), *typed.split(" ")]
-    assert subprocess.check_output(words, text=True) == f"{offered}\n"
+    assert subprocess.check_output(words, text=True, cwd=tmp_path) == f"{offered}\n"
