@@ -16,7 +16,7 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
         ("agent ", "run token"),
         ("key ", "rotate offline block"),
         ("verify widget.tar.gz --tr", "--trust"),
-        ("export policy ky", "kyverno"),
+        ("audit query wai", "waivers"),
         ("verify --trust ", "trust.json"),
         ("request widget@1.0 tr", "trust.json"),
         ("coordinator init --dem", ""),  # This option is also hidden from the help.

@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import parse_qs, urlsplit
 
+import tomlkit
+
 from coordinator.membership.store import load_membership
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.settings import (
@@ -25,7 +27,6 @@ from coordinator.server.settings import (
     locate_database,
     port_of,
     read_settings,
-    setting_line,
     with_port,
 )
 from coordinator.storage.storage import Storage
@@ -186,6 +187,10 @@ def _make_private_directory(path: Path) -> None:
         raise UserFacingError("usage.file", reason, next_step) from None
 
 
+def _setting_line(name: str, value: str) -> str:
+    return tomlkit.dumps({name: value}).rstrip()
+
+
 def _settings_text(organisation: str, address: str, listen: str, layout: DataDirOptions) -> str:
     values = {
         "organization": organisation,
@@ -198,12 +203,14 @@ def _settings_text(organisation: str, address: str, listen: str, layout: DataDir
         "tls_certificate": _CERTIFICATE,
         "tls_key": _TLS_KEY,
     }
-    lines = {name: setting_line(name, value) for name, value in values.items()}
-    locked = layout.passphrase_file and str(Path(layout.passphrase_file).absolute())
+    lines = {name: _setting_line(name, value) for name, value in values.items()}
+    locked = str(Path(layout.passphrase_file).absolute()) if layout.passphrase_file else None
     return _SETTINGS.format(
-        metrics=setting_line("metrics", layout.metrics) if layout.metrics else '# metrics = "127.0.0.1:7444"',
+        metrics=_setting_line("metrics", layout.metrics)
+        if layout.metrics
+        else '# metrics = "127.0.0.1:7444"',
         **lines,
-        passphrase_file=f"{setting_line('passphrase_file', locked)}\n" if locked else "",
+        passphrase_file=f"{_setting_line('passphrase_file', locked)}\n" if locked else "",
     )
 
 

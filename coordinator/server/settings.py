@@ -6,7 +6,6 @@
 This module also parses and validates the ``HOST:PORT`` addresses that are used in settings and options.
 """
 
-import json
 import os
 import re
 import socket
@@ -29,7 +28,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rpc.addresses import host_of
 from quorumseal.system.files import replace_file
-from quorumseal.system.settings import reading_settings
+from quorumseal.system.settings import edit_settings, reading_settings
 from quorumseal.terminal.untrusted_text import shell_quote
 
 DEFAULT_PORT: Final = 7443
@@ -293,19 +292,7 @@ def _texts(fields: FieldReader, name: str) -> tuple[str, ...]:
     return tuple(fields.texts(name)) if isinstance(fields.value(name), list) else (fields.text(name),)
 
 
-def setting_line(name: str, value: str | list[str]) -> str:
-    """Format one setting as a line of TOML."""
-    return f"{name} = {json.dumps(value, ensure_ascii=False)}"
-
-
 def change_setting(directory: DataDirectory, name: str, value: str | list[str]) -> None:
     """Replace the value of one setting in the file, and preserve all comments and other settings."""
-    written = rf"""(?m)^[ \t]*{name}[ \t]*=[ \t]*(\[[^]]*\]|"(\\.|[^"\\\n])+"|'[^'\n]+')"""
-    text, found = re.subn(
-        written, lambda _: setting_line(name, value), directory.settings_file.read_text(), count=1
-    )
-    if not found:
-        reason = f"Cannot update {name} in {shell_quote(str(directory.settings_file))} automatically"
-        next_step = "Edit the file so that it contains this line:"
-        raise UserFacingError("usage.settings", reason, next_step, command=setting_line(name, value))
+    text = edit_settings(directory.settings_file, {name: value})
     replace_file(str(directory.settings_file), text.encode())

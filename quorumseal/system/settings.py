@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Loads ``coordinator.toml`` and ``agent.toml``, and rejects settings that nothing reads.
+"""Loads and edits ``coordinator.toml`` and ``agent.toml``, and rejects settings that nothing reads.
 
 The coordinator or the agent reads the top-level keys of its file, and each service reads its own table.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -45,6 +45,26 @@ def read_all_settings(file: Path) -> dict[str, JsonValue]:
         raise _settings_error(file, FormatError("the file is not UTF-8 text")) from None
     except FormatError as error:
         raise _settings_error(file, error) from None
+
+
+def edit_settings(file: Path, changes: Mapping[str, object]) -> str:
+    """Return the text of a settings file with some top-level values changed, without writing the file.
+
+    A value of None removes the setting. Comments and all other settings stay as they were written. A missing
+    file is treated as empty.
+    """
+    import tomlkit  # Most commands only read settings, and would start more slowly with this import.
+
+    current, document = {}, tomlkit.document()
+    if file.exists():
+        current = read_all_settings(file)
+        document = tomlkit.parse(read_bytes(str(file), _MAX_SETTINGS_BYTES))
+    for name, value in changes.items():
+        if value is None:
+            document.pop(name, None)
+        elif value != current.get(name):
+            document[name] = value
+    return document.as_string()
 
 
 def require_known_tables(file: Path, known: Collection[str]) -> None:

@@ -3,6 +3,7 @@
 
 import re
 import threading
+import tomllib
 from collections.abc import Callable
 from pathlib import Path
 from unittest.mock import Mock
@@ -14,7 +15,7 @@ from coordinator.server.settings import in_directory, read_settings
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.report_types import PolicyError
-from quorumseal.system.settings import require_known_tables
+from quorumseal.system.settings import edit_settings, require_known_tables
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.edit_command import read_policy_file
 from tests.policy.harness import FILE as POLICY
@@ -124,3 +125,13 @@ def test_only_the_current_variable_selects_the_data_directory(
     monkeypatch.setenv(variable, "data")
     with in_directory(None) as directory:
         assert directory.path == Path(expected)
+
+
+@pytest.mark.parametrize("value", ["plain", '"\\ä\n\x1b\x7f', ["\x1b", "b"]])
+@pytest.mark.parametrize("ending", ["", "\r\n", "\n[table]\nnew = 1", "\ntable.new = 1"])
+def test_editing_settings_keeps_comments_and_other_values(tmp_path: Path, ending: str, value: object) -> None:
+    file = tmp_path / "agent.toml"
+    file.write_text(f"removed = 1\nchanged = 2\nkept = 'a'  # A comment.{ending}")
+    text = edit_settings(file, {"removed": None, "absent": None, "changed": value, "kept": "a", "new": value})
+    assert tomllib.loads(text) == {"changed": value, "kept": "a", "new": value, **tomllib.loads(ending)}
+    assert "kept = 'a'  # A comment." in text
