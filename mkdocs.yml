@@ -1,13 +1,13 @@
-# The documentation site, which scripts/site builds. Paths are relative to the repository (see scripts/site_pages.py).
+# The documentation site, which scripts/site builds. Paths are relative to the repository (see docs/tools/site_pages.py).
 # Every page under docs/, except for the ADRs, must be listed in nav.
 site_name: Quorumseal
 site_description: Approve software releases by quorum, and verify the approvals offline.
 copyright: Quorumseal is free software under the Apache License 2.0.
-hooks: [scripts/site_pages.py]
+hooks: [docs/tools/site_pages.py]
 use_directory_urls: false # A link in raw HTML then means the same as on GitHub.
 theme:
   name: material
-  custom_dir: scripts/site_theme
+  custom_dir: docs/tools/site_theme
   font: false # No page may contact another server.
   logo: icon.svg # The hooks take this file and colors.css from the dashboard.
   favicon: icon.svg

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Downloads a release's bundle and status.json, and verifies the release's files. The GitHub Action and the GitLab
-# example both run this script. scripts/build-action puts it in one directory with the verifiers and their SHA256SUMS.
+# example both run this script. deploy/github-action/build puts it in one directory with the verifiers and their SHA256SUMS.
 # Add your trust.json to that directory.
 #
 # Usage: verify.sh DIRECTORY [RESULT]
@@ -46,7 +46,7 @@ Set "status_required": true and "max_witnessed_age_seconds": 14400 (four hours) 
 fi
 
 program=quorumseal-verify-$(uname -sm | tr '[:upper:] ' '[:lower:]-' | sed 's/x86_64/amd64/; s/aarch64/arm64/')
-[ -f "$pinned/$program" ] || stop 2 "This runner needs $program, which scripts/build-action did not build."
+[ -f "$pinned/$program" ] || stop 2 "This runner needs $program, which deploy/github-action/build did not build."
 sum=$(if command -v sha256sum >/dev/null; then sha256sum; else shasum -a 256; fi <"$pinned/$program")
 grep -qxF "${sum%% *}  $program" "$pinned/SHA256SUMS" || stop 2 "$program does not match its digest in SHA256SUMS."
 [ -x "$pinned/$program" ] || chmod +x "$pinned/$program" # Uploading a file can remove its executable bit.

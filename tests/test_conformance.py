@@ -119,10 +119,10 @@ def test_the_cases_have_exactly_the_codes_of_the_specification() -> None:
 
 @pytest.mark.slow
 def test_the_committed_cases_match_the_generator_and_have_portable_names_and_sizes(tmp_path: Path) -> None:
-    subprocess.run([sys.executable, "-m", "scripts.cases", tmp_path], cwd=PROJECT, check=True)
+    subprocess.run([sys.executable, "-m", "conformance.generator", tmp_path], cwd=PROJECT, check=True)
     kept, written = files_in(CONFORMANCE), files_in(tmp_path)
     stale = sorted(name for name in kept | written if kept.get(name) != written.get(name))
-    assert not stale, "run scripts/write-cases"
+    assert not stale, "run conformance/generate"
     # Windows limits a path to 260 characters, forbids some characters, and ignores case.
     assert [name for name in kept if not re.fullmatch(r"[\w/ ().@%-]{1,120}", name, re.ASCII)] == []
     assert len({name.lower() for name in kept}) == len(kept)

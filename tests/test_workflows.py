@@ -24,7 +24,7 @@ def test_the_workflows_pass_actionlint() -> None:
 def test_each_action_is_pinned_by_its_commit_and_each_script_exists(workflow: Path) -> None:
     text = workflow.read_text()
     actions = re.findall(r"uses: (\S+)", text)
-    paths = re.findall(r"(?:\.ci|conformance|requirements|scripts|tests)/[\w./-]*\w", text)
+    paths = re.findall(r"(?:\.ci|conformance|requirements|scripts|tests|verifier_go)/[\w./-]*\w", text)
     assert actions
     assert paths
     assert [action for action in actions if not re.search(r"@[0-9a-f]{40}\Z", action)] == []

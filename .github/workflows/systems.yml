@@ -33,7 +33,7 @@ jobs:
         with:
           go-version-file: verifier_go/go.mod
           cache: false
-      - run: python conformance/run "$(scripts/build-verifier)"
+      - run: python conformance/run "$(verifier_go/build)"
 
   releasing:
     runs-on: macos-latest

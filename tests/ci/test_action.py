@@ -78,7 +78,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return the directory with the action as it is released, built only for this platform."""
     directory = tmp_path_factory.mktemp("built")
     target = "/".join(run("go", "env", "GOHOSTOS", "GOHOSTARCH").split())
-    run(ROOT / "scripts/build-action", target, DIST=str(directory))
+    run(ROOT / "deploy/github-action/build", target, DIST=str(directory))
     return directory
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the fixtures that ``scripts/freeze.py`` has saved for each version, and recreates their private keys.
+"""Finds the fixtures that ``freeze.py`` has saved for each version, and recreates their private keys.
 
 The keys protect nothing. The seed of each key is the SHA-256 digest of a public label, such as ``carol``.
 """

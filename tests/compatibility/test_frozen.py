@@ -40,7 +40,7 @@ def fields_of(value: Any, path: str = "") -> set[str]:
 
 
 def test_compatibility_fixtures_exist_for_the_current_version() -> None:
-    assert quorumseal.__version__ in [path.name for path in FROZEN], "see scripts/freeze.py"
+    assert quorumseal.__version__ in [path.name for path in FROZEN], "see tests/compatibility/freeze.py"
 
 
 @each_version

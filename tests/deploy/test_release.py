@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the fast parts of building a release. ``scripts/rehearse`` builds a complete release twice."""
+"""Tests the fast parts of building a release. ``deploy/releasing/rehearse`` builds a whole release twice."""
 
 import json
 import os
@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from scripts.releasing.archives import pack
-from scripts.releasing.components import list_python_packages, write_components
-from scripts.releasing.image import choose_base
+from deploy.releasing.archives import pack
+from deploy.releasing.components import list_python_packages, write_components
+from deploy.releasing.image import choose_base
 from signer_agent.inspection.evidence.format_detection import parse_json_report
 from signer_agent.inspection.evidence.json_reader import JsonNode
 from tests.harness.process_org import ProcessOrg
@@ -38,8 +38,8 @@ def write(directory: Path, files: dict[str, str]) -> Path:
 def test_a_release_build_uses_only_the_git_commit_and_ignores_local_files_and_settings(
     tmp_path: Path,
 ) -> None:
-    committed = {"a.txt": "one\n", "scripts/environment": ENVIRONMENT, "scripts/releasing/files.py": FILES}
-    source = write(tmp_path / "source", {**committed, "scripts/__init__.py": ""})
+    committed = {"a.txt": "one\n", "scripts/environment": ENVIRONMENT, "deploy/releasing/files.py": FILES}
+    source = write(tmp_path / "source", {**committed, "deploy/__init__.py": ""})
     shutil.copy(ROOT / "scripts/release", source / "scripts")
     (source / "scripts/environment").chmod(0o755)
     write(tmp_path, {"settings": "[user]\nname = alice\nemail = alice@acme.example\n"})
@@ -47,9 +47,7 @@ def test_a_release_build_uses_only_the_git_commit_and_ignores_local_files_and_se
     for line in ("init", "add .", "commit --message first"):
         subprocess.run(["git", *line.split()], cwd=source, env=variables, check=True, capture_output=True)
     write(tmp_path, {"settings": "[core]\nautocrlf = true\n"})
-    write(
-        source, {"a.txt": "two\n", "untracked.txt": "", "scripts/releasing/files.py": "raise SystemExit(9)"}
-    )
+    write(source, {"a.txt": "two\n", "untracked.txt": "", "deploy/releasing/files.py": "raise SystemExit(9)"})
 
     def release(commit: str) -> tuple[int, str]:
         words = [str(source / "scripts/release"), commit, "made"]

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from docs.tools.shell_files import arguments_of
 from quorumseal.cli.command_table import COMMANDS, GROUPS
-from scripts.shell_files import arguments_of
 from tests.docs.guide import DOCS
 
 ROOT = DOCS.parent

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.error_reference import collect_entries
+from docs.tools.error_reference import collect_entries
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page
 
-from scripts.site_search import open_site, search
+from docs.tools.site_search import open_site, search
 from tests.coordinator.dashboard.test_in_browser import AXE, CHROMIUM, VIOLATIONS
 
 ROOT = Path(__file__).parents[2]

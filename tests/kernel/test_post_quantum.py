@@ -9,15 +9,24 @@ from typing import Final
 
 import pytest
 
+from conformance.generator import hybrid_envelopes, hybrid_witnesses, post_quantum, unknown_schemes, verdicts
+from conformance.generator.organization import root_of
+from conformance.generator.scene import (
+    ACCEPTED,
+    BUNDLE,
+    CLASSICAL,
+    KEPT_STATUS,
+    POST_QUANTUM,
+    STATUS,
+    TRUST,
+    Scene,
+)
 from quorumseal.errors import QuorumsealError, UnsupportedLibraryError
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.root_chain import has_hybrid_quorum
 from quorumseal.kernel.status_file import merge_statuses, open_status
 from quorumseal.kernel.trust_file import read_trust
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
-from scripts.cases import hybrid_envelopes, hybrid_witnesses, post_quantum, unknown_schemes, verdicts
-from scripts.cases.organization import root_of
-from scripts.cases.scene import ACCEPTED, BUNDLE, CLASSICAL, KEPT_STATUS, POST_QUANTUM, STATUS, TRUST, Scene
 from tests.harness.documents import ARTIFACT, START, log, revoked_keys, sign, signer, subject
 from tests.harness.old_cryptography import DEFECTS, without_mldsa
 from tests.kernel.results import answer

@@ -98,7 +98,7 @@ def import_all_but_the_kernel() -> None:
     for name in [
         module
         for module in sys.modules
-        if module.startswith(("quorumseal.kernel", "tests.kernel", "tests.harness", "scripts.cases"))
+        if module.startswith(("quorumseal.kernel", "tests.kernel", "tests.harness", "conformance.generator"))
     ]:
         del sys.modules[name]
 

@@ -44,6 +44,6 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Programs:
 
 @functools.cache
 def _built(directory: Path) -> Programs:
-    verifier = run(PROJECT / "scripts/build-verifier", DIST=str(directory))
+    verifier = run(PROJECT / "verifier_go/build", DIST=str(directory))
     run("go", "build", "-trimpath", "-o", directory / "judge", "./cmd/judge")
     return Programs(verifier=Path(verifier.strip()), judge=directory / "judge")

@@ -4,7 +4,7 @@
 # this pipeline can remove the check and read RELEASE_TOKEN. In the same pipeline as a build, the build could also set
 # this job's variables. To publish widget 1.0, create the protected tag v1.0 in the separate project.
 publish:
-  # Build this image yourself. It contains bash, curl, and in /opt/quorumseal the output of scripts/build-action and trust.json.
+  # Build this image yourself. It contains bash, curl, and in /opt/quorumseal the output of deploy/github-action/build and trust.json.
   image: registry.acme.example/release-tools@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   rules:
     - if: $CI_COMMIT_TAG =~ /^v/

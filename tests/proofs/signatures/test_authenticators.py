@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
+from conformance.generator.signatures import CLIENT, passkey
 from quorumseal.errors import BadSignatureError, InvalidKeyError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE, write_ssh_signature
 from quorumseal.proofs.signatures.encodings import SshReader, encode_base64, read_pem, ssh_string
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
-from scripts.cases.signatures import CLIENT, passkey
 from tests.harness.authenticators import (
     EXTENDED,
     PAGE,

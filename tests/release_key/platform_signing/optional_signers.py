@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests for signing tools that Debian and conda-forge lack. Only ``scripts/measure signers`` runs them."""
+"""Tests for signing tools that Debian and conda-forge lack. Only ``benchmarks/run signers`` runs them."""
 
 import os
 import re

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Count the critical findings that ``compare`` reports for consecutive, benign releases of popular packages.
+
+Approvers stop taking critical findings seriously if benign releases cause them. The run fails if any pair has
+a critical finding, or if a registry no longer has one of the versions.
+
+With --releases, ten packages are instead released four times each with real request and approve commands.
+The approvers have no files of their own, and one approver of each update skipped the release before it. At
+least 80% of the releases must have no warning. With --attacks, five imitations of known attacks are reviewed
+as a first release, as an update, and without the previous release. Each review must have a warning.
+"""
+
+import json
+import re
+import subprocess
+import sys
+from argparse import ArgumentParser
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from benchmarks.attacks import ATTACKS, plant_edit, read_package, write_package
+from benchmarks.pairs import HISTORIES, PAIRS, Pair, fetch_package
+from tests.harness.process_org import THREE, ProcessOrg, open_process_org
+
+_MIN_CLEAN_SHARE = 0.8
+
+
+def main() -> int:
+    parser = ArgumentParser(description=__doc__)
+    parser.add_argument("--only", metavar="NAME", help="use only this package")
+    parser.add_argument(
+        "--downloads", type=Path, metavar="DIRECTORY", help="keep the packages in this directory"
+    )
+    modes = parser.add_mutually_exclusive_group()
+    modes.add_argument("--releases", action="store_true", help="request and approve 40 benign releases")
+    modes.add_argument("--attacks", action="store_true", help="review imitations of known attacks")
+    options = parser.parse_args()
+    if options.releases or options.attacks:
+        measure = _release_histories if options.releases else _replay_attacks
+        with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:
+            downloads = (options.downloads or Path(directory, "downloads")).resolve()
+            return int(not measure(team, downloads, options.only))
+    pairs = [pair for pair in PAIRS if options.only in (None, pair.name)]
+    without_alarm = 0
+    for pair in pairs:
+        with TemporaryDirectory() as directory:
+            alarms, warnings = _compare(pair, (options.downloads or Path(directory)).resolve())
+        without_alarm += not alarms
+        summary = f"{len(alarms)} critical; warnings: {', '.join(warnings) or 'none'}"
+        print(f"{pair.kind:6}{pair.name:46}{summary}")
+        print("".join(f"      {alarm}\n" for alarm in alarms), end="", flush=True)
+    print(f"{without_alarm} of {len(pairs)} pairs have no critical finding")
+    return int(not pairs or without_alarm < len(pairs))
+
+
+def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
+    """Return the critical findings' texts and the warnings' codes. A failed download counts as critical."""
+    packages = []
+    for side, version in pair.versions.items():
+        directory = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
+        if (package := fetch_package(pair.kind, pair.name, version, directory)) is None:
+            return [f"Version {version} could not be fetched"], []
+        packages.append(str(package))
+    command = [str(Path(sys.executable).with_name("quorumseal")), "compare", "--json", *packages]
+    findings = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)["findings"]
+    return (
+        [
+            f"{finding['message']}: {finding['details'][:3]}"
+            for finding in findings
+            if finding["severity"] == "alarm"
+        ],
+        [finding["code"] for finding in findings if finding["severity"] == "warning"],
+    )
+
+
+def _release_histories(team: ProcessOrg, downloads: Path, only: str | None) -> bool:
+    """Release each version, print the warnings that anyone signed, and return whether enough had none."""
+    histories = [history for history in HISTORIES if only in (None, history[1])]
+    _create_organization(team, [name for _, name, _ in histories])
+    results = []
+    for kind, name, versions in histories:
+        for version, last_approver in zip(versions, ("carol", "dave") * 2, strict=True):
+            release = f"{name}@{version}"
+            _sign(team, "alice", f"request {release} '{_fetch(kind, name, version, downloads)}'")
+            for approver in ("bob", last_approver):
+                _sign(team, approver, f"approve {release}")
+            record = team.run("alice", f"show {release} --json").json["record"]
+            warnings = _warnings_in([shared["finding"] for shared in record["findings"]])
+            results.append(not warnings)
+            print(f"{kind:6}{release:24}{'' if warnings else 'no warning'}", flush=True)
+            for warning in warnings:
+                print(f"      {warning['severity']} {warning['code']}: {warning['details']}")
+    print(f"{sum(results)} of {len(results)} releases have no warning")
+    return bool(results) and sum(results) >= _MIN_CLEAN_SHARE * len(results)
+
+
+def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool:
+    """Return whether each attack always has a warning, and keeps its critical findings without a baseline."""
+    attacks = [attack for attack in ATTACKS if only in (None, attack.name)]
+    _create_organization(team, [attack.name for attack in attacks])
+    results = []
+    for attack in attacks:
+        old, new = (
+            _fetch(attack.kind, attack.name, version, downloads) for version in (attack.old, attack.new)
+        )
+        files, planted = read_package(new), team.computer("alice") / attack.name / new.name
+        for edit in attack.edits:
+            plant_edit(files, edit)
+        write_package(planted, files)
+        release, previous = f"{attack.name}@{attack.new}", f"{attack.name}@{attack.old}"
+        _sign(team, "alice", f"request {release} '{planted}'")
+        first = _review(team, "dave", release)
+        team.run("bob", f"reject {release} --reason Measured. --yes")
+        _sign(team, "alice", f"request {previous} '{old}' --no-upload")
+        for approver in ("bob", "carol"):
+            _sign(team, approver, f"approve {previous} '{old}'")
+        _sign(team, "alice", f"request {release} '{planted}'")
+        update, missing = _review(team, "bob", release), _review(team, "dave", release)
+        print(f"{attack.name}, {attack.harm}")
+        for case, found in (("first release", first), ("update", update), ("no previous release", missing)):
+            print(f"      {case}: {', '.join(sorted(found)) or 'NO WARNING'}", flush=True)
+        critical = {finding for finding in update if finding.startswith("alarm")}
+        results.append(bool(first and update and missing) and critical <= missing)
+    print(f"{sum(results)} of {len(results)} attacks have a warning in all three cases")
+    return bool(results) and all(results)
+
+
+def _create_organization(team: ProcessOrg, products: Sequence[str]) -> None:
+    options = " ".join(f"--product {product}" for product in products)
+    team.create_organization({**THREE, "dave": "release"}, options=options)
+
+
+def _fetch(kind: str, name: str, version: str, downloads: Path) -> Path:
+    package = fetch_package(kind, name, version, downloads / f"{kind}-{name}" / version)
+    return package or sys.exit(f"{name} {version} could not be fetched")
+
+
+def _sign(team: ProcessOrg, name: str, line: str) -> None:
+    """Run a signing command with --yes. If warnings stop it, run it again and accept them."""
+    answer = team.run(name, f"{line} --yes", exit_code=None)
+    if answer.exit:
+        codes = re.search(r"--accept-warnings \S+", answer.err) or sys.exit(answer.err)
+        team.run(name, f"{line} --yes {codes[0]} --reason Measured.")
+
+
+def _review(team: ProcessOrg, name: str, release: str) -> set[str]:
+    """Return the severity and code of each warning, except for those that repeat other people's decisions."""
+    warnings = _warnings_in(team.run(name, f"review {release} --json").json["findings"])
+    own = (warning for warning in warnings if warning["code"] not in ("colleague-warned", "rejected-before"))
+    return {f"{warning['severity']} {warning['code']}" for warning in own}
+
+
+def _warnings_in(findings: Sequence[Any]) -> list[Any]:
+    return [finding for finding in findings if finding["severity"] in ("alarm", "warning")]
+
+
+if __name__ == "__main__":
+    sys.exit(main())

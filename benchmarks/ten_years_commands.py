@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measure what commands cost in an old organization, compared with the same organization's first week.
+
+DIR is the result of "benchmarks/run ten_years DIR". This script works on a temporary copy in DIR, so it can
+be repeated until the generated policy expires. Each organization has a real coordinator process, and each
+figure is the CPU time or the peak memory of a real command. The coordinator's share is not included.
+
+The everyday commands are run by an administrator whose replica has every log. They alternate between the two
+organizations, so that the machine's load affects both equally. The requests that the administrator approves,
+and their other approvals, are signed by this script and sent to the running coordinator.
+"""
+
+import argparse
+import shlex
+import shutil
+import sqlite3
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from benchmarks.costs import Cost, format_result, run_once
+from benchmarks.simulated_history import NEWCOMER
+from benchmarks.ten_years import VETERAN, GeneratedOrg
+from coordinator.storage.restore_detection import remember_location
+from coordinator.storage.storage import Storage
+from quorumseal.errors import ExitCode
+from tests.harness.process_org import OPERATOR, open_process_org
+
+_MAX_RATIO: Final = 1.5
+_MAX_JOIN_SECONDS: Final = 180
+_MAX_JOIN_MIB: Final = 200
+_JOINER: Final = "oscar"
+_FIRST_VERSION: Final = "1.0"
+_MAX_ATTEMPTS: Final = 100
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        prog="benchmarks/run ten_years_commands",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument("directory", type=Path, metavar="DIR", help="needs 15 GB more at the default size")
+    parser.add_argument("--rounds", type=int, default=5, help="how often to run each command (default: 5)")
+    new_agent = parser.add_mutually_exclusive_group()
+    new_agent.add_argument("--no-join", action="store_true", help="skip the new agent, which takes minutes")
+    new_agent.add_argument(
+        "--old-revoke",
+        action="store_true",
+        help="also have a new agent revoke the first release, for which it replays every log",
+    )
+    arguments = parser.parse_args()
+    directory = arguments.directory.absolute()
+    with ExitStack() as stack:
+        scratch = Path(stack.enter_context(TemporaryDirectory(prefix="copy-", dir=directory)))
+        old, young = (
+            stack.enter_context(_serve_copy(directory / name, scratch)) for name in ("old", "young")
+        )
+        print("CPU time and peak memory. A result that misses its target is marked with '!'.", flush=True)
+        _compare_everyday_commands(old, young, arguments.rounds)
+        if not arguments.no_join:
+            _measure_join(old)
+        if arguments.old_revoke:
+            _measure_old_revocation(old)
+
+
+@contextmanager
+def _serve_copy(original: Path, scratch: Path) -> Iterator[GeneratedOrg]:
+    """Copy a generated organization into ``scratch``, and run the copy's coordinator."""
+    if not GeneratedOrg.is_finished(original):
+        sys.exit(f"{original} has no finished history. Run: benchmarks/run ten_years {original.parent}")
+    with open_process_org(shutil.copytree(original, scratch / original.name)) as team:
+        org = GeneratedOrg(team)
+        # Otherwise, the coordinator would take the copy for a restored backup, and wait for the witnesses.
+        with closing(Storage(org.settings.database, "acme")) as storage, storage.writing() as transaction:
+            remember_location(transaction.connection)
+        team.serve()
+        yield org
+        team.stop()
+
+
+def _run(org: GeneratedOrg, name: str, line: str, exit_code: int = ExitCode.DONE) -> tuple[Cost, str]:
+    """Run a command on a person's computer, and return its cost and its output."""
+    command = (
+        sys.executable,
+        "-m",
+        "quorumseal",
+        *shlex.split(line),
+        "--home",
+        str(org.home(name).directory),
+    )
+    return run_once(command, org.team.computer(name), {exit_code})
+
+
+def _compare_everyday_commands(old: GeneratedOrg, young: GeneratedOrg, rounds: int) -> None:
+    print(f"\nCPU time in the old organization relative to its first week (medians of {rounds})")
+    approved: dict[GeneratedOrg, list[str]] = {old: [], young: []}
+
+    def compare(title: str, prepare: Callable[[GeneratedOrg], str], times: int = rounds) -> None:
+        costs: dict[GeneratedOrg, list[Cost]] = {old: [], young: []}
+        for org in (young, old) * times:
+            costs[org].append(_run(org, VETERAN, prepare(org))[0])
+        late, early = (Cost(*map(median, zip(*costs[org], strict=True))) for org in (old, young))
+        ratio = format_result(late.seconds / early.seconds, _MAX_RATIO)
+        print(f"  {title:12}{ratio}  (old: {late}; young: {early})", flush=True)
+
+    def approve(org: GeneratedOrg) -> str:
+        approved[org].append(org.request_next())
+        return f"approve {approved[org][-1]} --yes"
+
+    def remove_someone(org: GeneratedOrg) -> str:
+        state = org.read_state()
+        others = {signer.name for signer in state.policy.signers} - {one.name for one in state.root.signers}
+        return f"policy edit --remove {max(others)} --yes"
+
+    for org in young, old:
+        _run(org, VETERAN, "list")  # This brings the replica up to date, and fills the caches.
+    compare("list", lambda _: "list")
+    compare("approve", approve, 2 * rounds)  # Each hold and each revocation needs its own release.
+    compare("hold", lambda org: f"hold {approved[org].pop()} --reason 'It may be faulty.' --yes")
+    compare("revoke", lambda org: f"revoke {approved[org].pop()} --reason 'It is faulty.' --yes")
+    compare("policy edit", remove_someone)
+
+
+def _measure_join(org: GeneratedOrg) -> None:
+    print("\nA new agent joins the old organization: seconds and MiB", flush=True)
+    invitation = org.team.run(OPERATOR, f"coordinator invite {_JOINER} --json").json["invitation"]
+    joining, _ = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase --no-at-login --yes")
+    listing, _ = _run(org, _JOINER, "list")
+    seconds = format_result(joining.seconds + listing.seconds, _MAX_JOIN_SECONDS, 1)
+    mib = format_result(max(joining.mib, listing.mib), _MAX_JOIN_MIB, 0)
+    print(f"  {'join, list':12}{seconds}{mib}  (join: {joining}; list: {listing})")
+    print(f"  {_describe_replicas(org, _JOINER)}", flush=True)
+
+
+def _measure_old_revocation(org: GeneratedOrg) -> None:
+    print("\nA new agent requests the revocation of the old organization's first release", flush=True)
+    # The policy does not list the person who has just joined, so a listed person gets a copy of that replica.
+    for file in org.home(_JOINER).directory.glob("replica.sqlite*"):
+        shutil.copy(file, org.home(NEWCOMER).directory)
+    line, costs = f"revoke widget@{_FIRST_VERSION} --reason 'It is faulty.'", list[Cost]()
+    # A command reads old logs for a limited time, and the next continues. Without --yes, nothing is signed.
+    while True:
+        cost, output = _run(org, NEWCOMER, line, ExitCode.USAGE)
+        costs.append(cost)
+        if f"widget-{_FIRST_VERSION}.tar.gz" in output:
+            break
+        if len(costs) == _MAX_ATTEMPTS:
+            raise RuntimeError(f"the agent did not find the release's file:\n{output}")
+        print(f"  This attempt did not find the release yet ({cost}).", flush=True)
+    total = Cost(sum(cost.seconds for cost in costs), max(cost.mib for cost in costs))
+    signing, _ = _run(org, NEWCOMER, f"{line} --yes")
+    print(f"  {_describe_replicas(org, NEWCOMER)}")
+    print(f"  Finding the release took {total} (commands: {len(costs)}). Then signing took {signing}.")
+
+
+def _describe_replicas(org: GeneratedOrg, name: str) -> str:
+    parts = []
+    for file in sorted(org.home(name).directory.glob("*.sqlite")):
+        with closing(sqlite3.connect(file)) as database:
+            ((logs,),) = database.execute("SELECT count(*) FROM logs")
+        parts.append(f"{file.name} has {logs} of the logs in {file.stat().st_size / 1e6:,.0f} MB.")
+    return " ".join(parts)
+
+
+if __name__ == "__main__":
+    main()

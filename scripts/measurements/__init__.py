@@ -1,7 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-"""Measurements behind the figures that the documentation promises, which are too slow for the test suite.
-
-``scripts/measure`` runs ``__main__``, which benchmarks verification. ``scripts/measure NAME`` runs the module
-NAME. Modules without a ``main`` function are helpers. ``docs/explanation/performance.md`` lists the scripts
-and their results.
-"""

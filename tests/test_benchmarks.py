@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs each benchmark at its smallest size, to keep the benchmarks working."""
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from benchmarks import attacks, failover
+from tests.harness.documents import sign
+from tests.harness.in_memory_org import InMemoryOrg
+
+ROOT = Path(__file__).resolve().parents[1]
+MEASUREMENTS = {  # Each value is the options, the required programs, and text from the last output line.
+    "__main__": ("--smallest", "go cosign openssl", "Go"),
+    "failover": ("--help", "", "PgBouncer"),  # A full run needs Patroni, and takes minutes.
+    "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
+    "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
+    "ten_years": ("--help", "", "(default: 2.5)"),  # A separate test runs this script and the next.
+    "ten_years_commands": ("--help", "", "log"),
+    "tools": ("--only ^openssl", "openssl", "| refuses |"),
+}
+
+pytestmark = pytest.mark.slow
+
+
+def output_of(line: str) -> str:
+    words = [sys.executable, "-m", *line.split()]
+    ended = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert ended.returncode == 0, ended.stdout + ended.stderr
+    return ended.stdout
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=() if options == "--help" or name == "signers" else pytest.mark.deep)
+        for name, (options, _, _) in MEASUREMENTS.items()
+    ],
+)
+def test_each_benchmark_script_runs_to_completion(name: str) -> None:
+    options, programs, last = MEASUREMENTS[name]
+    for program in programs.split():
+        if shutil.which(program) is None:
+            pytest.skip(f"the measurement {name}, for lack of {program}")
+    assert last in output_of(f"benchmarks.{name} {options}").splitlines()[-1]
+
+
+@pytest.mark.deep
+def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) -> None:
+    shape = "--years 1.01 --per-day 0.02 --people 12 --keep-years 0.5"
+    sizes = output_of(f"benchmarks.ten_years {tmp_path} {shape}")
+    assert re.search(r"(?m)^  logs +2 ", sizes)
+    generated = {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")}
+
+    costs = output_of(f"benchmarks.ten_years_commands {tmp_path} --rounds 1 --old-revoke")
+    assert (costs.count("(target 1.5)"), costs.count("(target 180)")) == (5, 1)
+    assert "(commands: 1). Then signing took" in costs
+    assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == generated
+
+
+def test_the_failover_script_detects_a_lost_statement_and_a_split_view() -> None:
+    offices = [InMemoryOrg(), InMemoryOrg()]
+    asked = [
+        org.submit_request(version=version) for org, version in zip(offices, ("1.0", "2.0"), strict=True)
+    ]
+    statements = [sign(request, "rita") for request in asked]
+    checkpoints = [org.state.checkpoint for org in offices]
+    log = [logged.entry.data for logged in offices[0].store.entries]
+    assert [failover.count_lost_or_doubled([statement], log) for statement in statements] == [0, 1]
+    assert failover.count_lost_or_doubled(statements[:1], log + log) == 1
+    assert [failover.count_contradicting([checkpoint], log) for checkpoint in checkpoints] == [0, 1]
+    assert failover.count_contradicting(checkpoints[:1], log[:-1]) == 1
+
+
+def test_every_benchmark_script_has_a_smoke_test() -> None:
+    files = (ROOT / "benchmarks").glob("*.py")
+    runnable = {path.stem for path in files if '__name__ == "__main__"' in path.read_text()}
+    assert runnable == set(MEASUREMENTS)
+
+
+@pytest.mark.parametrize("name", ["widget-1.0.tgz", "widget-1.0-py3-none-any.whl"])
+def test_a_package_with_a_planted_attack_is_identical_to_one_built_with_that_content(
+    name: str, tmp_path: Path
+) -> None:
+    written = {"a.py": b"", "b.py": b"limit = 9\n", "widget-1.0.dist-info/RECORD": b""}
+    planted = {"b.py": b"limit = 1\n", "widget-1.0.dist-info/RECORD": b""}
+    attacks.plant_edit(planted, attacks.Edit("b.py", "1", "9"))
+    attacks.plant_edit(planted, attacks.Edit("a.py", "", ""))
+    one, other = tmp_path / "written" / name, tmp_path / "planted" / name
+    attacks.write_package(one, written)
+    attacks.write_package(other, planted)
+    assert one.read_bytes() == other.read_bytes()
+    if name.endswith(".whl"):
+        record = attacks.read_package(other)["widget-1.0.dist-info/RECORD"]
+        assert record.startswith(b"a.py,sha256=47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU,0\n")
