@@ -12,10 +12,9 @@ from typing import Final
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.pages.release_list import ReleaseRow, row_of, signers_of
-from quorumseal.record.attachment_reader import WARNINGS_ABOUT_EXCEPTIONS
+from quorumseal.record.audit_exceptions import ExceptionKind, earlier_objectors, exception_kinds
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.record.severity import Severity
-from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.key_blocks import all_blocks
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.delivery import DeliveryState
@@ -23,13 +22,13 @@ from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import exceptions_of
 
-_HEADINGS: Final = (
-    "Break-glass releases",
-    "Approved with warnings",
-    "Waivers and lifts",
-    "Approved after a rejection",
-    "Holds and revocations",
-)
+_HEADINGS: Final = {
+    ExceptionKind.BREAK_GLASS: "Break-glass releases",
+    ExceptionKind.ACCEPTED_WARNINGS: "Approved with warnings",
+    ExceptionKind.WAIVER_OR_LIFT: "Waivers and lifts",
+    ExceptionKind.EARLIER_REJECTION: "Approved after a rejection",
+    ExceptionKind.HOLD_OR_REVOCATION: "Holds and revocations",
+}
 
 
 class AuditNote(Frozen):
@@ -50,14 +49,17 @@ def note_exceptions(
     records: Iterable[ReleaseRecord], has: Callable[[datetime], bool]
 ) -> dict[str, list[AuditNote]]:
     """Return the exceptions by heading, for the requests whose approval time satisfies ``has``."""
-    notes: dict[str, list[AuditNote]] = {heading: [] for heading in _HEADINGS}
+    notes: dict[str, list[AuditNote]] = {heading: [] for heading in _HEADINGS.values()}
     for record in records:
         for request in record.requests:
-            if request.end_reason is EndReason.COMMITTED and request.ended_at and has(request.ended_at):
-                for heading, severity, says, wrote in _exceptions(record, request):
-                    row = row_of(record)
-                    note = AuditNote(at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row)
-                    notes[heading].append(note)
+            if request.ended_at and has(request.ended_at):
+                for kind in exception_kinds(record, request):
+                    for severity, says, wrote in _describe(kind, record, request):
+                        row = row_of(record)
+                        note = AuditNote(
+                            at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row
+                        )
+                        notes[_HEADINGS[kind]].append(note)
     return notes
 
 
@@ -77,26 +79,25 @@ def note_blocks(history: LogHistory, has: Callable[[datetime], bool]) -> list[Au
     ]
 
 
-def _exceptions(
-    record: ReleaseRecord, request: RequestRecord
-) -> Iterator[tuple[str, Severity, str, tuple[str, ...]]]:
+def _describe(
+    kind: ExceptionKind, record: ReleaseRecord, request: RequestRecord
+) -> Iterator[tuple[Severity, str, tuple[str, ...]]]:
     approvers, ticket = names_text(signers_of(request)), request.ticket and f"Ticket: {request.ticket}"
     reason = tuple(filter(None, [request.reason, ticket]))
-    earlier = record.requests[: record.requests.index(request)]
-    if request.action is Action.BREAK_GLASS:
+    if kind is ExceptionKind.BREAK_GLASS:
         report_steps = (step for step in record.next_steps if step.action is PendingAction.REPORT)
         is_due = any(step.request == request.digest for step in report_steps)
         ratified = "not ratified" if record.verdict.break_glass else "later ratified"
         says = f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
-        yield "Break-glass releases", Severity.WARNING, says, reason
-    if not request.action.releases:
+        yield Severity.WARNING, says, reason
+    elif kind is ExceptionKind.HOLD_OR_REVOCATION:
         verb = "Put on hold" if request.action is Action.HOLD else "Revoked"
-        yield "Holds and revocations", Severity.WARNING, f"{verb} by {approvers}", reason
-    if request.action is Action.REVOKE:
-        for delivery in record.deliveries_in(DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN):
-            yield "Holds and revocations", Severity.CRITICAL, delivery_line(delivery), ()
-    warned = [approval for approval in request.approvals if approval.accepted_warnings]
-    if {code for approval in warned for code in approval.accepted_warnings} - WARNINGS_ABOUT_EXCEPTIONS:
+        yield Severity.WARNING, f"{verb} by {approvers}", reason
+        if request.action is Action.REVOKE:
+            for delivery in record.deliveries_in(DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN):
+                yield Severity.CRITICAL, delivery_line(delivery), ()
+    elif kind is ExceptionKind.ACCEPTED_WARNINGS:
+        warned = [approval for approval in request.approvals if approval.accepted_warnings]
         found = [shared.finding for shared in request.findings if shared.finding.is_warning]
         by_count: dict[int, list[str]] = {}
         for approval in sorted(warned, key=lambda approval: approval.signer):
@@ -108,18 +109,14 @@ def _exceptions(
         says += "".join(f"; {who} accepted {warnings}" for who, warnings in others)
         reasons = (f"{approval.signer}: {approval.comment}" for approval in warned if approval.comment)
         yield (
-            "Approved with warnings",
             found[0].mark,
             says,
             (found[0].says, *reasons, *(finding.says for finding in found[1:])),
         )
-    for says in exceptions_of(request):
-        yield "Waivers and lifts", Severity.WARNING, says, reason
-    digests = {file.digest for file in request.files}
-    same_files = (other for other in earlier if any(file.digest in digests for file in other.files))
-    rejected = (
-        other for other in same_files if other.end_reason is EndReason.REJECTED and other.action.releases
-    )
-    if request.action.releases and (names := sorted({name for other in rejected for name in other.ended_by})):
+    elif kind is ExceptionKind.WAIVER_OR_LIFT:
+        for says in exceptions_of(request):
+            yield Severity.WARNING, says, reason
+    else:
+        names = earlier_objectors(record, request)
         says = f"{names_text(names)} rejected an earlier request for this version"
-        yield "Approved after a rejection", Severity.WARNING, says, reason
+        yield Severity.WARNING, says, reason
