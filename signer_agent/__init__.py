@@ -13,5 +13,9 @@ those files with ``offline_transfer``. Services use the agent through ``context`
 The commands are grouped by task. ``requests`` creates and manages requests, ``decisions`` approves and
 rejects them, ``releases`` shows and downloads the results, and ``organization`` manages members, keys, and
 the policy. ``review`` examines a request before it is approved, ``signing`` signs and sends statements, and
-``service`` keeps the agent running in the background.
+``service`` keeps the agent running in the background. ``inspection`` reads packages and evidence in a
+sandbox.
+
+An agent can also have a special job. A ``publisher`` delivers approved releases to registries, a ``monitor``
+reports what registries serve without approval, and ``release_key`` signs for standard tools such as GPG.
 """

@@ -8,7 +8,7 @@ quorum is easier to abuse, so each stage of an emergency has a limit:
    or if the report on an earlier emergency is overdue. ``version_conflicts`` refuses it if the version was
    already released, so nobody can prolong an emergency approval by repeating it.
 2. *Approval.* The kernel counts the quorum (``quorumseal.kernel.tally``), and always requires at least two
-   people. ``check_approving_key`` refuses passkeys, because a phone does not check the files.
+   signers. ``check_approving_key`` refuses passkeys, because a phone does not check the files.
 3. *Veto window.* When the quorum is complete, the coordinator waits until ``find_end_of_veto_window`` before
    it commits the release. One rejection by someone with a veto role ends the request.
 4. *Use.* The release gets an ordinary bundle, which a verifier accepts only if its user has allowed

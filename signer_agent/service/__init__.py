@@ -5,9 +5,9 @@
 After each update, ``auto_approval`` lets a machine signer approve releases that match its own builds, and the
 command prints what changed and what is waiting for the signer.
 
-If the policy assigns targets to the agent, ``publisher`` chooses what to deliver or withdraw next,
-``delivery_attempt`` makes each attempt, and ``target_command`` runs the operator's command.
+If the policy assigns targets to the agent, the loop also runs ``signer_agent.publisher``. Background threads
+hold a key share, run the monitor, and check the hosted approval page (``page_integrity``).
 
-``autostart`` configures systemd or launchd to start the service at login. ``doctor_checks`` contains the
-checks that ``quorumseal doctor`` runs for an agent.
+``token_command`` prints a token for gRPC tools. ``doctor_checks`` contains the checks that ``quorumseal
+doctor`` runs for an agent.
 """
