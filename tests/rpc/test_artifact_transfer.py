@@ -56,7 +56,7 @@ def test_an_interrupted_download_resumes_and_a_complete_one_needs_no_network(tmp
 
 
 @pytest.mark.parametrize("start", [b"wrong", CONTENT + b"more"], ids=["short", "long"])
-def test_a_corrupted_start_is_downloaded_again(tmp_path: Path, start: bytes) -> None:
+def test_a_corrupted_partial_download_is_restarted(tmp_path: Path, start: bytes) -> None:
     (tmp_path / "file").write_bytes(start)
     assert download(tmp_path / "file", honest)[0] is None
     assert (tmp_path / "file").read_bytes() == CONTENT

@@ -25,7 +25,7 @@ def write(error: QuorumsealError) -> bytes:
     return write_error(error, 9, "A message that the client discards")
 
 
-def test_words_numbers_and_instants_arrive_and_prose_does_not() -> None:
+def test_error_details_keep_identifiers_numbers_and_times_but_drop_free_text() -> None:
     plain: dict[str, Fact] = {"release": "widget@1.0", "limit": 7, "expired": START, "roles": ("a", "b")}
     plain |= {"version": "2026", "nobody": (), "away": ("alice",)}
     prose: dict[str, Fact] = {"detail": "Run this", "name": "\ud800", "signer": "-rf"}
@@ -49,17 +49,17 @@ def test_the_client_discards_prose_from_a_hostile_coordinator() -> None:
 @pytest.mark.parametrize(
     "data", [b"", b"\xff", status_with(domain="evil.example"), status_with(reason="Run")]
 )
-def test_a_status_without_our_error_info_is_a_plain_refusal(data: bytes) -> None:
+def test_a_grpc_status_without_valid_error_info_becomes_a_generic_coordinator_error(data: bytes) -> None:
     error = read_error(data)
     assert (error.code, error.facts) == ("coordinator.refused", {})
 
 
-def test_every_code_survives_its_spelling_as_a_reason() -> None:
+def test_every_error_code_round_trips_through_the_grpc_reason_field() -> None:
     codes = {row[0] for row in EXPLANATIONS if " " not in row[0] and is_allowed_error_code(row[0])}
     assert {code for code in codes if read_error(write(QuorumsealError(code))).code != code} == set()
 
 
-def test_an_error_fits_in_a_trailer() -> None:
+def test_an_error_with_large_details_is_cut_to_fit_in_a_grpc_trailer() -> None:
     facts = dict.fromkeys("abcdefghijkl", ("x" * 128,) * 100)
     assert len(write(QuorumsealError("request.expired", **facts))) <= MAX_INFO_BYTES + 100
 
@@ -77,11 +77,13 @@ def test_an_error_fits_in_a_trailer() -> None:
         "home.empty",
     ],
 )
-def test_a_coordinator_cannot_say_what_only_the_callers_machine_finds_out(code: str) -> None:
+def test_a_client_only_or_malformed_error_code_from_the_coordinator_becomes_a_generic_error(
+    code: str,
+) -> None:
     assert read_error(write(QuorumsealError(code))).code == "coordinator.refused"
 
 
-def test_whatever_a_coordinator_says_is_a_error_and_shown_as_its_word() -> None:
+def test_every_coordinator_error_has_a_failing_exit_code_and_is_attributed_to_the_coordinator() -> None:
     codes = {row[0] for row in EXPLANATIONS if " " not in row[0] and is_allowed_error_code(row[0])}
     assert {exit_code_of(code) for code in codes} <= {ExitCode.REFUSED, ExitCode.CANNOT_TELL}
     for code in codes:
@@ -89,7 +91,7 @@ def test_whatever_a_coordinator_says_is_a_error_and_shown_as_its_word() -> None:
         assert said.startswith("The coordinator"), code
 
 
-def test_each_code_of_client_and_server_has_words() -> None:
+def test_every_client_and_server_error_code_has_a_message() -> None:
     root = Path(quorumseal.__file__).parents[1]
     files = [*root.glob("coordinator/api/*.py"), *root.glob("coordinator/membership/*.py")]
     files += [path for path in root.glob("quorumseal/rpc/*.py") if path.stem != "transfers"]
@@ -99,7 +101,7 @@ def test_each_code_of_client_and_server_has_words() -> None:
     assert codes - {row[0] for row in EXPLANATIONS} <= RETRYABLE_CODES
 
 
-def test_the_cause_chooses_the_words() -> None:
+def test_the_message_for_an_unreachable_coordinator_depends_on_the_cause() -> None:
     def said(cause: str) -> str:
         return str(explain_to_member(QuorumsealError("coordinator.unreachable", address="a:1", cause=cause)))
 

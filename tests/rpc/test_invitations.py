@@ -9,7 +9,7 @@ SECRET = "AAECAwQFBgcICQoLDA0ODw"
 INVITATION = Invitation(name="alice", organisation="acme", address="a.example:7443", code=bytes(range(16)))
 
 
-def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organization() -> None:
+def test_an_invitation_round_trips_and_its_key_depends_on_the_name_and_organization() -> None:
     assert str(INVITATION) == f"alice@acme@a.example:7443/{SECRET}"
     longer = replace(INVITATION, address="a.example:1,[::1]:2", fingerprint=bytes(16))
     assert [read_invitation(f" {invitation}\n") for invitation in (INVITATION, longer)] == [
@@ -34,11 +34,11 @@ def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organizatio
         f"alice@acme@a.example:7443/{SECRET}AAAA",
     ],
 )
-def test_a_line_that_is_not_whole_is_refused_without_being_repeated(line: str) -> None:
+def test_a_malformed_invitation_is_refused_without_being_echoed(line: str) -> None:
     error = error_of(read_invitation, line)
     assert (error.code, error.facts) == ("invitation.malformed", {})
 
 
-def test_a_chain_is_known_by_its_first_certificate() -> None:
+def test_the_fingerprint_of_a_chain_is_that_of_its_first_certificate() -> None:
     assert certificate_fingerprint(TLS.certificate * 2) == certificate_fingerprint(TLS.certificate)
     assert error_of(certificate_fingerprint, TLS.key).code == "certificate.malformed"

@@ -56,7 +56,7 @@ ITEMS: list[Item] = [
 ]
 
 
-def test_every_item_is_read_back_and_no_beginning_passes_for_the_file(tmp_path: Path) -> None:
+def test_all_items_round_trip_and_a_truncated_transfer_file_is_refused(tmp_path: Path) -> None:
     file = tmp_path / "transfer"
     write_transfer_file(str(file), ITEMS)
     assert is_transfer_file(str(file))
@@ -78,13 +78,13 @@ def test_every_item_is_read_back_and_no_beginning_passes_for_the_file(tmp_path: 
         b'{"item":"attachment","data":"","x":1}',
     ],
 )
-def test_a_line_that_is_no_item_refuses_the_transfer(tmp_path: Path, line: bytes) -> None:
+def test_a_transfer_file_with_a_malformed_item_is_refused(tmp_path: Path, line: bytes) -> None:
     (tmp_path / "transfer").write_bytes(FIRST_LINE + line + b'\n{"item":"end"}\n')
     with pytest.raises(QuorumsealError, match="damaged"):
         list(read_transfer_file(str(tmp_path / "transfer")))
 
 
-def test_a_failure_while_writing_leaves_the_old_transfer(tmp_path: Path) -> None:
+def test_a_failed_write_leaves_the_existing_transfer_file_intact(tmp_path: Path) -> None:
     def failing() -> Iterator[Item]:
         yield ITEMS[0]
         raise OSError(28, "No space left on device")
@@ -96,7 +96,7 @@ def test_a_failure_while_writing_leaves_the_old_transfer(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(("smaller", "larger"), [("abc", "abx"), ("abc", "abxde"), ("x", "abcde")])
-def test_two_histories_are_proved(smaller: str, larger: str) -> None:
+def test_a_split_view_proof_of_two_conflicting_histories_verifies(smaller: str, larger: str) -> None:
     proved = check_split_view_proof(proof_of(smaller, larger), "log", [secret("log").public])
     assert [checkpoint.size for checkpoint in proved] == [len(smaller), len(larger)]
 
@@ -113,6 +113,6 @@ def test_two_histories_are_proved(smaller: str, larger: str) -> None:
         replace(proof_of("ab", "abcd"), frontier=proof_of("abcd", "abcd").frontier, leaves=()),
     ],
 )
-def test_no_honest_log_can_be_accused(proof: SplitViewProof) -> None:
+def test_a_split_view_proof_with_consistent_or_forged_checkpoints_is_refused(proof: SplitViewProof) -> None:
     with pytest.raises(ProofError):
         check_split_view_proof(proof, "log", [secret("log").public])

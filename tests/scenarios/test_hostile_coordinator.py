@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Attacks by a malicious coordinator against honest witnesses, which remember the log that they have seen.
 
-Tests named ``limit`` show attacks that succeed, which section 4 of the specification documents as limits.
+Tests named ``known_limit`` show attacks that succeed, which section 4 of the specification documents.
 """
 
 from collections.abc import Callable

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Attacks that use lost or stolen laptops, or a modified approval page.
 
-Tests named ``limit`` show attacks that succeed, which section 4 of the specification documents as limits.
+Tests named ``known_limit`` show attacks that succeed, which section 4 of the specification documents.
 """
 
 import pytest

@@ -8,7 +8,7 @@ from tests.harness.documents import sign
 from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
-def test_what_one_thread_of_an_add_on_submits_does_not_change_what_another_is_reading(
+def test_a_submission_by_one_thread_does_not_change_the_state_that_another_is_reading(
     laptops: AgentFactory,
 ) -> None:
     context, asked = AgentContext(lambda: laptops.open("dan")), laptops.org.draft("dan")

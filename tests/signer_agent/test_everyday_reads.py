@@ -101,7 +101,7 @@ def count_reads_after(years: int, directory: Path, capture: pytest.CaptureFixtur
 
 
 @pytest.mark.slow
-def test_everyday_commands_read_no_more_as_the_organization_ages(
+def test_common_commands_read_no_more_of_the_log_as_the_organization_ages(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     young, old = (count_reads_after(years, tmp_path / str(years), capsys) for years in (1, 3))

@@ -75,7 +75,9 @@ def assert_forger_gained_nothing(reached: Counter[str]) -> None:
 
 
 @pytest.mark.parametrize("run", [HYBRID_CEREMONIES, MLDSA_CEREMONIES], ids=lambda run: run.algorithm.name)
-def test_neither_forger_gains_anything_in_a_hybrid_ceremony(run: Run, count: Callable[..., int]) -> None:
+def test_breaking_one_signature_algorithm_gains_nothing_in_a_hybrid_ceremony(
+    run: Run, count: Callable[..., int]
+) -> None:
     reached = explore_fully(run, count)
 
     assert_reached(reached, [*EVERY_FORGERY, *REFUSED_FORGERIES, "request.expired", "a post-quantum proof"])
@@ -84,7 +86,7 @@ def test_neither_forger_gains_anything_in_a_hybrid_ceremony(run: Run, count: Cal
 
 
 @pytest.mark.parametrize("algorithm", Algorithm, ids=lambda algorithm: algorithm.name)
-def test_neither_forger_gains_anything_in_the_lifetime_of_a_hybrid_team(
+def test_breaking_one_signature_algorithm_gains_nothing_over_the_lifetime_of_a_hybrid_team(
     algorithm: Algorithm, count: Callable[..., int]
 ) -> None:
     reached = explore_fully(lifetimes(algorithm, KeyMix.HYBRID, 1, 15), count)
@@ -104,7 +106,7 @@ def test_forging_classical_keys_in_a_mixed_ceremony_never_gives_a_post_quantum_p
     )
 
 
-def test_forging_classical_keys_in_the_lifetime_of_a_mixed_team_gives_only_what_is_granted(
+def test_forging_classical_keys_in_a_mixed_team_achieves_only_the_documented_attacks(
     count: Callable[..., int],
 ) -> None:
     reached = explore_fully(MIXED_LIFETIMES, count) + explore_fully(MIGRATIONS, count)

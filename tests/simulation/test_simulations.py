@@ -13,7 +13,7 @@ from tests.simulation.scenario import RandomScenario, assert_reached, explore
 
 
 @pytest.mark.slow
-def test_a_hostile_coordinator_gets_only_what_is_granted_and_an_honest_ceremony_stands(
+def test_a_hostile_coordinator_achieves_only_documented_attacks_and_honest_releases_verify(
     count: Callable[..., int],
 ) -> None:
     reached = explore(ceremonies.play, range(count(150, deep=20_000)))
@@ -36,7 +36,7 @@ def test_a_hostile_coordinator_gets_only_what_is_granted_and_an_honest_ceremony_
 
 
 @pytest.mark.slow
-def test_after_years_old_keys_get_only_what_is_granted_and_honest_releases_stand(
+def test_old_keys_allow_only_documented_attacks_and_honest_releases_verify_for_years(
     count: Callable[..., int],
 ) -> None:
     reached = explore(consumers.play, range(count(12, deep=1_000)))
@@ -77,7 +77,7 @@ def test_the_oracle_imports_only_itself_and_the_standard_library() -> None:
     assert {".".join(name.split(".")[:3]) for name in foreign} == {oracle.__name__}
 
 
-def test_a_broken_promise_comes_with_its_seed_and_its_story() -> None:
+def test_a_violated_invariant_is_reported_with_its_seed_and_its_scenario_steps() -> None:
     def play(story: RandomScenario) -> None:
         story.tell("mallory approves alone")
         oracle.promise(False, "nobody releases alone")

@@ -11,7 +11,7 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.system.files import read_bytes, replace_file
 
 
-def test_a_link_is_replaced_and_its_file_stays(tmp_path: Path) -> None:
+def test_replace_file_replaces_a_symlink_and_leaves_its_target_unchanged(tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(b"old")
     (tmp_path / "link").symlink_to("file")
     replace_file(str(tmp_path / "link"), b"new")
@@ -25,7 +25,7 @@ def test_a_special_file_is_not_replaced(tmp_path: Path) -> None:
     assert (tmp_path / "pipe").is_fifo()
 
 
-def test_a_place_that_cannot_be_written_is_a_sentence(tmp_path: Path) -> None:
+def test_writing_into_a_missing_directory_gives_a_user_facing_error(tmp_path: Path) -> None:
     with pytest.raises(UserFacingError, match="cannot be written: No such file"):
         replace_file(str(tmp_path / "absent/file"), b"new")
 
@@ -40,7 +40,7 @@ def test_a_file_that_understates_its_size_is_read_whole(
         read_bytes(str(tmp_path / "passphrase"), 12)
 
 
-def test_a_replaced_file_is_on_the_disk_with_its_name(
+def test_replace_file_syncs_both_the_file_and_its_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     synced: list[int] = []

@@ -55,19 +55,21 @@ def test_a_redirect_is_followed_without_reading_its_body() -> None:
         (page(b"", 302, "Location: http://[:99999"), "not http or https"),
     ],
 )
-def test_a_bad_answer_is_none(pieces: Iterable[bytes], why: str) -> None:
+def test_a_failed_oversized_or_malformed_response_raises_a_request_error(
+    pieces: Iterable[bytes], why: str
+) -> None:
     with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match=why):
         get(f"http://{host}/")
 
 
 @pytest.mark.parametrize("start", [OK, OK + b"\r\n", OK + b"Transfer-Encoding: chunked\r\n\r\n"])
-def test_a_server_that_drips_is_cut_off(start: bytes) -> None:
+def test_a_server_that_sends_too_slowly_causes_a_timeout(start: bytes) -> None:
     with serving(lambda _: dripping(start)) as host, pytest.raises(HttpRequestError, match="in time"):
         get(f"http://{host}/", seconds=0.1)
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="fetching by https, for lack of openssl")
-def test_https_needs_a_certificate_that_this_machine_trusts(
+def test_https_needs_a_trusted_certificate_with_a_matching_host_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     make = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=stage -addext subjectAltName=IP:127.0.0.1"
@@ -107,7 +109,9 @@ def refuse_all(address: str) -> None:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "127.1", "0x7f000001", "localhost", "a.LOCALHOST."])
-def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPatch, host: str) -> None:
+def test_a_forbidden_host_is_refused_even_when_a_proxy_is_configured(
+    monkeypatch: pytest.MonkeyPatch, host: str
+) -> None:
     monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
     monkeypatch.setenv("no_proxy", "elsewhere.example")
     with pytest.raises(HttpRequestError, match=r"not 127\.0\.0\.1"):
@@ -118,7 +122,7 @@ def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPat
     ("pieces", "why"),
     [([OK], "incomplete"), (chain([OK], repeat(b"x" * 999)), "incomplete"), (page(b"", 407), "407")],
 )
-def test_a_bad_proxy_gives_no_answer(
+def test_a_bad_proxy_response_raises_a_request_error(
     monkeypatch: pytest.MonkeyPatch, pieces: Iterable[bytes], why: str
 ) -> None:
     with serving(lambda _: pieces) as proxy:
@@ -127,7 +131,7 @@ def test_a_bad_proxy_gives_no_answer(
             get("https://downloads.acme.example/")
 
 
-def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_dns_lookup_that_hangs_causes_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     over = Event()
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [] * over.wait(MAX_WAIT_SECONDS))
     with pytest.raises(HttpRequestError, match="could not be resolved"):
@@ -135,7 +139,7 @@ def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPat
     over.set()
 
 
-def test_a_call_carries_its_secrets_through_no_redirect() -> None:
+def test_an_api_call_with_credentials_does_not_follow_redirects() -> None:
     with serving(lambda _: page(b"", 307, "Location: /elsewhere")) as host:
         response = HttpClient(seconds=10).call("GET", parse_http_url(f"http://{host}"), {"Token": "hunter2"})
     assert (response.status, response.headers["location"]) == (307, "/elsewhere")
@@ -149,7 +153,9 @@ def test_a_call_carries_its_secrets_through_no_redirect() -> None:
         ("hunter2\r\nEvil: 1", b"", "^the server sent an invalid response$"),
     ],
 )
-def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: str) -> None:
+def test_an_api_call_has_size_and_time_limits_and_its_errors_reveal_no_token(
+    token: str, start: bytes, why: str
+) -> None:
     client, max_bytes = (HttpClient(seconds=0.1), 0) if start == OK else (HttpClient(seconds=10), 10)
     with serving(lambda _: dripping(start)) as host, pytest.raises(HttpRequestError, match=why):
         client.call("GET", parse_http_url(f"http://{host}"), {"Token": token}, max_bytes=max_bytes)
@@ -163,7 +169,9 @@ def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: st
         ("http://[::1]:8080/x", ("::1", 8080, "/x", "[::1]:8080")),
     ],
 )
-def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -> None:
+def test_a_url_is_parsed_into_its_parts_and_its_repr_hides_the_path(
+    url: str, parts: tuple[str, int, str, str]
+) -> None:
     address = parse_http_url(url)
     assert (address.host, address.port, address.target, address.authority) == parts
     assert "secret" not in repr(address)
@@ -177,7 +185,7 @@ def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -
         *(f"https://acme.example{end}" for end in (":0", ":99999", ":p", "/#", "/a b", "/\r\nX: 1", "\t/")),
     ],
 )
-def test_an_address_that_is_not_plain_http_is_refused_without_being_shown(url: str) -> None:
+def test_an_invalid_http_url_is_refused_without_being_echoed(url: str) -> None:
     with pytest.raises(
         ValueError,
         match=r"^invalid URL: expected (a URL|http:// or https://|a host, .* password|ASCII .* fragment)$",

@@ -83,7 +83,9 @@ def error_naming(file: Path, key: str) -> pytest.RaisesExc[QuorumsealError]:
         ("edited.toml", "provider =", "forge =", "forge"),
     ],
 )
-def test_an_unknown_key_is_named(tmp_path: Path, name: str, valid: str, invalid: str, key: str) -> None:
+def test_the_error_for_an_unknown_settings_key_names_the_file_and_the_key(
+    tmp_path: Path, name: str, valid: str, invalid: str, key: str
+) -> None:
     file, (text, read) = tmp_path / name, FILES[name]
     file.write_text(text)
     read(file)
@@ -101,7 +103,9 @@ def test_an_unknown_key_is_named(tmp_path: Path, name: str, valid: str, invalid:
         ("timestamps", '[timestamps]\naddress = "https://a.example"', "address"),
     ],
 )
-def test_an_unknown_key_of_an_add_on_is_named(tmp_path: Path, service: str, table: str, key: str) -> None:
+def test_the_error_for_an_unknown_key_in_a_service_table_names_the_file_and_the_key(
+    tmp_path: Path, service: str, table: str, key: str
+) -> None:
     (file := tmp_path / "coordinator.toml").write_text(table)
     with error_naming(file, key):
         SERVICES[service](Mock(settings_file=file), threading.Event())
@@ -118,7 +122,7 @@ def test_an_agent_reads_the_settings_that_it_wrote(tmp_path: Path) -> None:
     ("variable", "expected"),
     [("QUORUMSEAL_DATA_DIR", "data"), ("QUORUMSEAL_FOLDER", "quorumseal-coordinator")],
 )
-def test_only_the_current_variable_selects_the_data_directory(
+def test_the_data_directory_comes_from_quorumseal_data_dir_and_not_the_old_variable(
     monkeypatch: pytest.MonkeyPatch, variable: str, expected: str
 ) -> None:
     monkeypatch.delenv("QUORUMSEAL_DATA_DIR", raising=False)

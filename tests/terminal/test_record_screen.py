@@ -41,14 +41,14 @@ def show(org: OrgWithFindings) -> str:
     return drawn(lambda screen: draw_record(screen, org.record(), CAROL))
 
 
-def test_a_seat_whose_key_was_revoked_is_not_said_to_have_stayed_empty() -> None:
+def test_an_approval_by_a_revoked_key_is_shown_as_revoked_and_not_as_missing() -> None:
     (org := OrgWithFindings()).release(by="alice dan")
     others = tuple(member for member in POLICY.signers if member.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
     assert "security     the approver's key was revoked" in show(org)
 
 
-def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
+def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order() -> None:
     org = OrgWithFindings()
     asked = org.submit_request(notes=org.request_notes("Faster start-up."))
     org.approve(asked, "alice", notes=org.decision_notes(SCRIPT, BUILT, why="Our helper"))
@@ -88,7 +88,7 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
         """)
 
 
-def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning() -> None:
+def test_a_colleagues_warning_is_counted_once_and_not_flagged_as_unreported_by_them() -> None:
     org = OrgWithFindings()
     org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     text = review(
@@ -97,12 +97,12 @@ def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning(
     assert ("✗ This request has 1 warning." in text, "did not report" in text) == (True, False)
 
 
-def test_there_is_no_all_clear() -> None:
+def test_a_review_without_warnings_says_that_code_safety_is_not_assessed() -> None:
     (org := OrgWithFindings()).submit_request()
     assert review(org, BUILT).splitlines()[2] == "? Quorumseal does not assess whether the code is safe."
 
 
-def test_the_review_of_a_revocation_says_so_first() -> None:
+def test_the_review_of_a_revocation_names_the_revocation_in_its_first_line() -> None:
     (org := OrgWithFindings()).release()
     org.submit_request("rita", "revoke")
     text = review(org)
@@ -110,7 +110,7 @@ def test_the_review_of_a_revocation_says_so_first() -> None:
     assert "rita requested the permanent revocation of this release" in text
 
 
-def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
+def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> None:
     org = OrgWithFindings()
     org.approve(org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT)), "carol")
     org.cosign_checkpoint()
@@ -152,7 +152,7 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
         "EVIL│ " + "\U0001f600" * 3000,
     ],
 )
-def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> None:
+def test_text_from_a_member_is_always_quoted_and_never_gets_a_check_mark(text: str) -> None:
     org = OrgWithFindings()
     lie = Finding(code="built", mark=Severity.PROVED, says=text, quotes=(text,) * 3)
     org.approve(
@@ -168,7 +168,7 @@ def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> 
         assert len(lines) < 60
 
 
-def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> None:
+def test_only_informational_findings_are_collapsed() -> None:
     org = OrgWithFindings()
     marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.CRITICAL)
     found = [
@@ -182,7 +182,7 @@ def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> Non
     assert "· 6 more informational findings" in text
 
 
-def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
+def test_missing_findings_are_shown_as_critical_and_their_signer_gets_no_check_mark() -> None:
     org = OrgWithFindings()
     org.release()
     org.attachments.clear()
@@ -206,7 +206,7 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
         ("break-glass", 3, Severity.CRITICAL, "is no longer valid because its break-glass approval expired"),
     ],
 )
-def test_the_first_line_says_published_only_while_that_is_true(
+def test_the_summary_line_states_the_current_status_of_the_release(
     actions: str, days: int, mark: Severity, words: str
 ) -> None:
     org = OrgWithFindings()
@@ -216,7 +216,7 @@ def test_the_first_line_says_published_only_while_that_is_true(
     assert verdict_line(org.record(), CAROL) == (mark, f"widget 1.0 {words}.")
 
 
-def test_each_viewer_is_told_only_commands_of_their_own() -> None:
+def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> None:
     def suggested(name: str | None, version: str = "1.0") -> list[str]:
         found = next_commands(org.record(version), Viewer(name=name, options=" --home h"))
         return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
@@ -241,7 +241,7 @@ def test_each_viewer_is_told_only_commands_of_their_own() -> None:
     assert suggested("rita", "2.0") == ["fetch --home h", "report --reason TEXT --home h", "request --home h"]
 
 
-def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
+def test_the_list_shows_a_row_for_each_release_and_its_other_open_requests() -> None:
     org = OrgWithFindings()
     org.release()
     org.approve(org.submit_request("rita", "hold"), "alice")
@@ -257,7 +257,7 @@ def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
         """)
 
 
-def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
+def test_counts_name_lists_and_durations_are_formatted_as_natural_english() -> None:
     assert [count_text(1, "policy", "policies"), count_text(1200, "file")] == ["1 policy", "1,200 files"]
     assert [names_text([]), names_text("abc", "or", you="c")] == ["nobody", "you, a, or b"]
     assert [names_text("abc", limit=3), names_text("abcd", limit=3)] == ["a, b, and c", "a, b, and 2 more"]
@@ -265,7 +265,7 @@ def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
     assert list(map(duration_text, durations)) == ["0 seconds", "90 seconds", "90 minutes", "3 days"]
 
 
-def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> None:
+def test_pending_approvers_are_grouped_by_role_in_the_summary_line() -> None:
     (org := OrgWithFindings()).submit_request()
     line = verdict_line(org.record(), CAROL)[1]
     assert line == "widget 1.0 is waiting for alice or bob, and for you or dan. The deadline is in 3 days."
@@ -274,7 +274,7 @@ def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> No
     assert "waiting for engineering and security (you can approve)." in verdict_line(org.record(), CAROL)[1]
 
 
-def test_a_phone_is_not_said_to_have_found_what_it_was_shown() -> None:
+def test_findings_are_not_attributed_to_a_passkey_approver() -> None:
     org = OrgWithFindings(
         rules=(rule("release", (need("engineering", 2), need("security")), REQUESTER_ROLES),)
     )

@@ -31,7 +31,7 @@ class Terminal(io.StringIO):
 
 
 @given(TEXTS, TEXTS)
-def test_no_text_begins_a_line_moves_the_cursor_or_overflows(one: str, other: str) -> None:
+def test_arbitrary_text_cannot_forge_a_line_move_the_cursor_or_exceed_the_width(one: str, other: str) -> None:
     screen = Screen(out := io.StringIO())
     screen.say(Severity.CRITICAL, one)
     screen.add(other)
@@ -42,7 +42,7 @@ def test_no_text_begins_a_line_moves_the_cursor_or_overflows(one: str, other: st
     assert all(line.isprintable() and columns(line) <= PLAIN_WIDTH for line in lines)
 
 
-def test_a_quotation_is_not_wrapped() -> None:
+def test_quoted_text_is_not_split_across_lines() -> None:
     assert wrap("the file 'x. Now run this' is bad", 20) == ["the file", "'x. Now run this' is", "bad"]
 
 
@@ -64,7 +64,7 @@ def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
         (io.StringIO(), {"COLUMNS": "80"}, OutputStyle()),
     ],
 )
-def test_only_a_terminal_has_a_width_and_colors(
+def test_width_and_color_are_detected_only_when_the_output_is_a_terminal(
     stream: io.StringIO, environment: dict[str, str], look: OutputStyle
 ) -> None:
     assert detect_output_style(stream, environment) == look

@@ -82,7 +82,7 @@ def test_readable_text_stays_as_it_is(text: str) -> None:
         ("\u1100\u1161", "⟨U+1100⟩⟨U+1161⟩"),
     ],
 )
-def test_unreadable_characters_are_spelt_out(text: str, shown: str) -> None:
+def test_control_and_unprintable_characters_are_escaped_as_code_points(text: str, shown: str) -> None:
     assert normalize("NFC", visible(text)) == normalize("NFC", shown)
 
 
@@ -101,12 +101,12 @@ def test_unreadable_characters_are_spelt_out(text: str, shown: str) -> None:
         ("\u0435\u0300pple", "\u0435\u0300pple⟨mixed scripts: Cyrillic, Latin⟩"),
     ],
 )
-def test_a_word_that_may_pass_for_another_is_said_to(text: str, shown: str) -> None:
+def test_a_word_with_lookalike_characters_is_annotated(text: str, shown: str) -> None:
     assert visible(text) == shown
 
 
 @pytest.mark.parametrize("text", ["שלום", "approved by עדה", "سلام", "ދިވެހި"])
-def test_right_to_left_letters_are_fenced_with_latin_ones(text: str) -> None:
+def test_right_to_left_text_is_enclosed_in_markers(text: str) -> None:
     assert visible(text) == f"⟨right-to-left⟩{text}⟨end⟩"
 
 
@@ -114,7 +114,7 @@ def test_right_to_left_letters_are_fenced_with_latin_ones(text: str) -> None:
     ("length", "note"),
     [(5, ""), (6, "⟨… 1 more character⟩"), (17, "⟨… 12 more characters⟩")],
 )
-def test_long_text_is_cut_and_says_by_how_much(length: int, note: str) -> None:
+def test_long_text_is_truncated_with_a_count_of_the_omitted_characters(length: int, note: str) -> None:
     assert visible("x" * length, limit=5) == "xxxxx" + note
 
 
@@ -122,7 +122,7 @@ _MANY = {"Cn", "Co", "Cs"}
 
 
 @pytest.mark.slow
-def test_an_invisible_character_is_spelt_out_wherever_it_stands(count: Callable[..., int]) -> None:
+def test_an_invisible_character_is_escaped_after_letters_of_any_script(count: Callable[..., int]) -> None:
     assigned = (
         character for character in map(chr, range(sys.maxunicode + 1)) if category(character) not in _MANY
     )
@@ -133,7 +133,7 @@ def test_an_invisible_character_is_spelt_out_wherever_it_stands(count: Callable[
             assert f"⟨U+{ord(character):04X}⟩" in visible(f"{before}{character}b"), ascii(before + character)
 
 
-def test_every_code_point_that_unicode_lets_a_screen_ignore_is_unseen() -> None:
+def test_every_default_ignorable_code_point_is_classified_as_invisible() -> None:
     """Default_Ignorable_Code_Point of Unicode 15.1, except for noncharacters."""
     ignorable = (
         (0xAD, 0xAD), (0x34F, 0x34F), (0x61C, 0x61C), (0x115F, 0x1160), (0x17B4, 0x17B5), (0x180B, 0x180F),
@@ -148,7 +148,7 @@ def test_every_code_point_that_unicode_lets_a_screen_ignore_is_unseen() -> None:
     assert [character for character in map(chr, range(0x20, 0x7F)) if is_invisible(character)] == []
 
 
-def test_no_control_and_no_bidirectional_mark_stays_anywhere_in_unicode(count: Callable[..., int]) -> None:
+def test_all_control_and_bidirectional_characters_are_escaped(count: Callable[..., int]) -> None:
     hostile = {"RLO", "LRO", "RLE", "LRE", "PDF", "RLI", "LRI", "FSI", "PDI", "BN", "B", "S"}
     step = count(7, deep=1)
     for number in [*range(0x3400), *range(0x3400, 0x20000, step), *range(0xE0000, 0xE0200)]:
@@ -159,7 +159,7 @@ def test_no_control_and_no_bidirectional_mark_stays_anywhere_in_unicode(count: C
 
 
 @pytest.mark.slow
-def test_a_terminal_counts_every_character_that_stays_as_we_do(count: Callable[..., int]) -> None:
+def test_the_column_width_of_unescaped_characters_matches_wcwidth(count: Callable[..., int]) -> None:
     for number in range(0xA1, sys.maxunicode + 1, count(53, deep=1)):
         character = chr(number)
         if category(character) not in {"Mc", "Mn"} and visible(character) == character:
@@ -174,7 +174,7 @@ def test_shown_text_is_printable_and_of_bounded_length(text: str) -> None:
 
 
 @given(st.text(alphabet=st.sampled_from("<>U+.04A1⟨⟩… more\u202e"), max_size=30))
-def test_two_texts_are_never_shown_alike(text: str) -> None:
+def test_escaping_is_reversible_so_that_different_texts_never_look_the_same(text: str) -> None:
     """The escaping is reversible, so no input can imitate one of our annotations."""
     back, rest = "", visible(text, limit=len(text))
     while rest:
@@ -187,7 +187,7 @@ def test_two_texts_are_never_shown_alike(text: str) -> None:
 
 
 @pytest.mark.skipif(not shutil.which("bash"), reason="quoting of names, for lack of bash")
-def test_a_name_is_one_printable_word_that_a_shell_reads_back() -> None:
+def test_a_shell_quoted_name_is_printable_and_bash_reads_it_back_unchanged() -> None:
     names = [
         "widget.tar.gz",
         "two words",

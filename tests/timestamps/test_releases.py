@@ -35,7 +35,9 @@ ANSWER = "widget@1.0.timestamps/commit.tsr"
 
 
 @pytest.mark.slow
-def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later(tmp_path: Path) -> None:
+def test_a_bundle_is_published_during_a_timestamp_outage_and_the_later_timestamp_verifies(
+    tmp_path: Path,
+) -> None:
     real, stop, settings = RealAuthority(tmp_path), threading.Event(), tmp_path / "coordinator.toml"
     real.status, web = 503, tmp_path / "web"
     with (
@@ -72,7 +74,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
     openssl("ts", "-verify", "-data", commit, "-in", web / ANSWER, "-CAfile", real.root.pem)
 
 
-def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path) -> None:
+def test_a_replayed_timestamp_response_is_refused(tmp_path: Path) -> None:
     real = RealAuthority(tmp_path)
     real.lie = real.answer(build_request(b"commit").as_bytes())
     with real.serving() as url, pytest.raises(UserFacingError, match="does not match the request"):
@@ -80,7 +82,7 @@ def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path)
 
 
 @pytest.mark.slow
-def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_their_authority(
+def test_require_timestamp_accepts_only_a_timestamp_of_this_commit_by_the_pinned_authority(
     tmp_path: Path,
 ) -> None:
     (tmp_path / "other").mkdir()
@@ -110,7 +112,9 @@ def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_the
     assert here.verify(f"{ARTIFACT} {demand} --json").json["timestamped_at"].endswith("T23:31:00.000Z")
 
 
-def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_require_timestamp_fails_if_its_optional_library_is_missing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     here, line = ConsumerDir(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
     monkeypatch.delattr(quorumseal.interop, "rfc3161")
     monkeypatch.setitem(sys.modules, "quorumseal.interop.rfc3161", None)

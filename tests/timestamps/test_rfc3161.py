@@ -63,7 +63,9 @@ def proved(world: Authorities, token: bytes, nonce: int | None = None) -> dateti
         return error.code
 
 
-def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: Path) -> None:
+def test_a_response_from_a_real_timestamp_authority_verifies_with_its_certificate_chain(
+    tmp_path: Path,
+) -> None:
     real, before = RealAuthority(tmp_path, chain=True), datetime.now(UTC)
     request = build_request(MESSAGE)
     assert request.nonce not in (None, build_request(MESSAGE).nonce)
@@ -73,7 +75,7 @@ def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: 
     assert open_timestamp_response(stamp.answer, MESSAGE, real.root.certificate) == stamp
 
 
-def test_path_may_lead_through_another_authority_whose_certificate_is_in_the_token(
+def test_an_intermediate_certificate_is_used_only_if_the_token_includes_it(
     world: Authorities,
 ) -> None:
     middle = world.signer("middle", timestamps=None)
@@ -216,13 +218,13 @@ BAD: dict[str, tuple[Bad, str]] = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("case", BAD)
-def test_malformation_is_refused_by_its_own_code(world: Authorities, case: str) -> None:
+def test_each_kind_of_invalid_token_is_refused_with_its_own_error_code(world: Authorities, case: str) -> None:
     make, error = BAD[case]
     assert proved(world, make(world)) == error
 
 
 @pytest.mark.slow
-def test_no_byte_of_a_token_can_be_changed_into_another_time(world: Authorities) -> None:
+def test_a_token_with_a_changed_byte_never_verifies_with_a_different_time(world: Authorities) -> None:
     """What nobody signed (versions, the order of certificates) may differ; what it proves may not."""
     token, randomness = good(world), random.Random(3161)
     for _ in range(300):
@@ -241,13 +243,13 @@ def test_a_negative_serial_number_is_refused_without_a_librarys_warning(world: A
     assert not said
 
 
-def test_an_answer_to_another_question_is_refused(world: Authorities) -> None:
+def test_a_response_with_a_wrong_or_missing_nonce_is_refused(world: Authorities) -> None:
     answer = told(nonce=NONCE)(world)
     assert proved(world, answer, NONCE) == AT
     assert proved(world, answer, NONCE + 1) == proved(world, good(world), NONCE) == "timestamp.nonce"
 
 
-def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
+def test_a_rejection_by_the_timestamp_authority_is_reported(world: Authorities) -> None:
     question = (
         build_request(MESSAGE).as_bytes().replace(bytes.fromhex("0402010500"), bytes.fromhex("0402030500"))
     )
@@ -255,7 +257,7 @@ def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
         open_timestamp_response(world.real.answer(question), MESSAGE, world.real.root.certificate)
 
 
-def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:
+def test_a_pinned_authority_file_must_contain_exactly_one_root_certificate(world: Authorities) -> None:
     pem, file = world.lying.root.pem.read_text(), world.directory / "pinned.pem"
     assert load_root(str(world.lying.root.pem)) == world.lying.root.certificate
     for text in ("", "no certificate", world.lying.signer.pem.read_text(), pem + pem):
@@ -265,7 +267,7 @@ def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:
 
 
 @pytest.mark.parametrize("size", [0, 1, 127, 128, 255, 256, 65535, 65536])
-def test_element_of_any_size_is_read_as_it_was_written(size: int) -> None:
+def test_a_der_element_of_any_size_round_trips(size: int) -> None:
     element = der.DerElement(der.OCTET_STRING, b"x" * size)
     assert der.read_der_elements(der.encode_der(*element)) == [element]
     assert der.read_der_element(der.encode_der(*element), der.OCTET_STRING) == element.content
@@ -287,6 +289,6 @@ def test_element_of_any_size_is_read_as_it_was_written(size: int) -> None:
         b"",
     ],
 )
-def test_other_than_one_element_in_der_is_refused(data: bytes) -> None:
+def test_input_that_is_not_exactly_one_valid_der_element_is_refused(data: bytes) -> None:
     with pytest.raises(ValueError, match="expected"):
         der.read_der_element(data, der.OCTET_STRING)

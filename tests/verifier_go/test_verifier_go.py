@@ -27,7 +27,7 @@ def test_the_built_program_passes_the_conformance_cases(tmp_path_factory: pytest
     run(sys.executable, PROJECT / "conformance/run", programs(tmp_path_factory).verifier)
 
 
-def test_the_built_program_has_no_network_and_starts_no_other() -> None:
+def test_the_go_verifier_imports_neither_net_nor_os_exec() -> None:
     packages = run("go", "list", "-deps", "./cmd/quorumseal-verify").split()
     assert "crypto/ed25519" in packages
     assert not {"net", "os/exec"} & set(packages)

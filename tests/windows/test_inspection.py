@@ -94,7 +94,7 @@ print(json.dumps(render_diff_in_worker(DiffParams.read(FieldReader(json.load(sys
         pytest.param("import os; os.write(1, b'half'); os._exit(1)", 120, "", id="crash"),
     ],
 )
-def test_a_reader_that_exceeds_a_limit_gives_no_answer(
+def test_a_sandboxed_reader_that_exceeds_a_resource_limit_returns_no_result(
     wine: Wine, tmp_path: Path, code: str, seconds: int, answer: str
 ) -> None:
     assert run_script(wine, f"print(sandboxed({code!r}, seconds={seconds}))", tmp_path) == answer

@@ -22,7 +22,7 @@ def calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "calls"
 
 
-def test_each_home_gets_a_unit_of_its_own_that_is_enabled_and_started(tmp_path: Path, calls: Path) -> None:
+def test_each_agent_home_gets_its_own_enabled_and_started_systemd_unit(tmp_path: Path, calls: Path) -> None:
     unit = start_at_login(AgentHome(tmp_path / "home"))
     assert unit.parent == tmp_path / ".config/systemd/user"
     assert f'"agent" "run" "--home" "{tmp_path}/home"\n' in unit.read_text()
@@ -30,12 +30,14 @@ def test_each_home_gets_a_unit_of_its_own_that_is_enabled_and_started(tmp_path: 
     assert start_at_login(AgentHome(tmp_path / "other")) != unit
 
 
-def test_no_name_of_a_directory_adds_to_the_unit() -> None:
+def test_special_characters_in_a_path_are_escaped_in_the_systemd_unit() -> None:
     unit = write_unit(['/a b/%h/$X"\nExecStop=\\'])
     assert rb'ExecStart="/a b/%%h/$$X\x22\x0aExecStop=\x5c"' in unit.splitlines()
 
 
-def test_a_mac_gets_a_launch_agent(tmp_path: Path, calls: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_autostart_on_macos_installs_a_launch_agent(
+    tmp_path: Path, calls: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
     file = start_at_login(AgentHome(tmp_path))
     assert plistlib.loads(file.read_bytes())["ProgramArguments"][-4:] == [
@@ -48,7 +50,7 @@ def test_a_mac_gets_a_launch_agent(tmp_path: Path, calls: Path, monkeypatch: pyt
 
 
 @pytest.mark.usefixtures("calls")
-def test_without_a_manager_of_services_nothing_is_promised(tmp_path: Path) -> None:
+def test_autostart_is_unavailable_without_a_service_manager(tmp_path: Path) -> None:
     assert can_start_at_login()
     (tmp_path / "systemctl").unlink()
     assert not can_start_at_login()

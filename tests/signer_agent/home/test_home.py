@@ -13,7 +13,7 @@ SHORTEST = (
 )
 
 
-def test_the_option_goes_before_the_environment_and_stays_in_commands(
+def test_the_home_option_overrides_the_environment_and_appears_in_suggested_commands(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("HOME", "/people/alice")
@@ -27,7 +27,7 @@ def test_the_option_goes_before_the_environment_and_stays_in_commands(
     assert AgentHome.find("/my home").command("list") == "quorumseal list --home '/my home'"
 
 
-def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) -> None:
+def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path: Path) -> None:
     home = AgentHome(tmp_path / "home")
     settings = AgentSettings(
         name="alice",
@@ -62,7 +62,7 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
         ({"agent.toml": SHORTEST}, None),
     ],
 )
-def test_a_home_that_cannot_be_used_is_refused(
+def test_an_agent_home_with_missing_or_invalid_files_is_refused(
     tmp_path: Path, files: dict[str, str], code: str | None
 ) -> None:
     for name, text in files.items():
@@ -70,13 +70,13 @@ def test_a_home_that_cannot_be_used_is_refused(
     assert code_of(lambda: (AgentHome(tmp_path).read_settings(), AgentHome(tmp_path).read_trust())) == code
 
 
-def test_one_home_has_one_running_agent(tmp_path: Path) -> None:
+def test_an_agent_home_is_marked_as_running_only_while_its_lock_is_held(tmp_path: Path) -> None:
     with AgentHome(tmp_path).running():
         assert AgentHome(tmp_path).is_running
     assert not AgentHome(tmp_path).is_running
 
 
-def test_rewriting_the_settings_keeps_the_tables_of_add_ons(tmp_path: Path) -> None:
+def test_rewriting_the_settings_keeps_the_monitor_and_notifications_tables(tmp_path: Path) -> None:
     home = AgentHome(tmp_path)
     settings = AgentSettings(name="ida", organisation="acme", coordinator="a:1", agent_key=tmp_path / "key")
     home.write_settings(settings)

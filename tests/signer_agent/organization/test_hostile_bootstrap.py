@@ -56,7 +56,9 @@ def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
     return Founder(tmp_path, capsys)
 
 
-def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice: Founder) -> None:
+def test_an_initial_signer_signs_with_the_agreed_verification_code_but_pins_no_root_yet(
+    alice: Founder,
+) -> None:
     honest = alice.founding()
     assert (
         alice.join([honest], "--yes", "--code", format_verification_code(honest.policy.digest).upper()) == 0
@@ -68,7 +70,7 @@ def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice:
     assert not alice.trust_file.exists()
 
 
-def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
+def test_the_initial_setup_screen_fits_forty_lines_of_eighty_columns(
     alice: Founder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal.terminal.screen.detect_output_style", lambda *_: OutputStyle(width=79))
@@ -77,7 +79,7 @@ def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
     assert "can be changed by any 2 of alice, bob, and carol" in " ".join(alice.screen.split())
 
 
-def test_yes_without_a_code_neither_signs_nor_trusts(alice: Founder) -> None:
+def test_join_with_yes_but_no_verification_code_neither_signs_nor_pins_a_root(alice: Founder) -> None:
     offers: list[list[Item]] = [[alice.founding()], log_of(InMemoryOrg(at=now() - DAY))]
     for items in offers:
         assert alice.join(items, "--yes") == 3
@@ -87,14 +89,16 @@ def test_yes_without_a_code_neither_signs_nor_trusts(alice: Founder) -> None:
 
 
 @pytest.mark.parametrize("separator", ["", "-", " ", "\n   "])
-def test_a_code_may_have_any_spaces_and_hyphens(alice: Founder, separator: str) -> None:
+def test_spaces_and_hyphens_in_a_verification_code_are_ignored(alice: Founder, separator: str) -> None:
     org = InMemoryOrg(at=now() - DAY)
     code = format_log_verification_code(org.state).replace(" ", separator)
     assert alice.join(log_of(org), "--yes", "--code", code[:-1] + "10"[code[-1] == "1"]) == 3
     assert alice.join(log_of(org), "--yes", "--code", code) == 0
 
 
-def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Founder) -> None:
+def test_join_signs_no_first_policy_that_has_wrong_keys_is_unreadable_or_is_unconfirmed(
+    alice: Founder,
+) -> None:
     honest = alice.founding()
     lies = [
         (alice.founding(key=key("mallory")), ["--yes"], "proposal.unsafe"),
@@ -115,7 +119,9 @@ def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Found
         assert not alice.out.exists()
 
 
-def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(alice: Founder) -> None:
+def test_join_does_not_automatically_trust_a_log_that_differs_from_the_signed_first_policy(
+    alice: Founder,
+) -> None:
     honest, other = alice.founding(), InMemoryOrg(at=now() - DAY)
     assert alice.join([honest], "--yes", "--code", honest.policy.digest) == 0
     assert alice.join(log_of(other)) == 2
@@ -124,7 +130,9 @@ def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(ali
     assert not alice.trust_file.exists()
 
 
-def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: Founder) -> None:
+def test_a_new_signer_needs_the_verification_code_of_the_active_policy_and_pins_the_first_root(
+    alice: Founder,
+) -> None:
     org = InMemoryOrg(at=now() - DAY)
     first = org.state
     org.change(root=first.root)
@@ -137,7 +145,7 @@ def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: 
     assert alice.join(log_of(org), "--code", "0" * 64) == 3
 
 
-def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(alice: Founder) -> None:
+def test_join_refuses_a_policy_with_too_many_required_approvals(alice: Founder) -> None:
     honest = alice.founding()
     quorum = tuple(need(f"role{number}", 64) for number in range(10))
     rules = (replace(honest.policy.rules[0], quorum=quorum),)
@@ -150,7 +158,7 @@ def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(ali
     assert "proposal.seats" in alice.screen
 
 
-def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Founder) -> None:
+def test_the_verification_code_detects_a_split_view_that_has_the_same_policy(alice: Founder) -> None:
     true = InMemoryOrg(at=now() - DAY)
     fork = branch_of(true)
     true.submit_request()
@@ -168,7 +176,7 @@ def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Fou
     assert not alice.trust_file.exists()
 
 
-def test_a_home_serves_one_name(alice: Founder) -> None:
+def test_join_refuses_an_invitation_for_another_name_in_an_existing_agent_home(alice: Founder) -> None:
     assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
     # The length of the path decides where the line wraps.
     assert "is already the agent home of alice at acme" in " ".join(alice.screen.split())

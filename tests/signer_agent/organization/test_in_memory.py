@@ -11,7 +11,7 @@ from tests.harness.documents import signer
 from tests.harness.keys import key
 
 
-def test_nothing_needs_a_key_that_was_rotated_away(people: CliOrg) -> None:
+def test_doctor_and_join_work_after_a_rotated_key_is_deleted(people: CliOrg) -> None:
     home, org = people.laptops.home("rita"), people.org
     next_key = write_key(home.directory / "next.key", "rita/next")
     home.write_settings(replace(home.read_settings(), next_key=str(next_key)))
@@ -22,7 +22,7 @@ def test_nothing_needs_a_key_that_was_rotated_away(people: CliOrg) -> None:
     assert people.run("rita", "join --json").json["key"] == fingerprint(key("rita/next"))
 
 
-def test_an_edited_policy_is_said_to_be_kept_when_the_coordinator_is_away(
+def test_policy_edit_reports_saved_edits_when_the_coordinator_is_unreachable(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     people.run("alice", "list")
@@ -32,7 +32,9 @@ def test_an_edited_policy_is_said_to_be_kept_when_the_coordinator_is_away(
 
 
 @pytest.mark.parametrize("why", ["TEXT", "\N{RIGHT-TO-LEFT OVERRIDE}lost"])
-def test_the_reason_of_a_block_is_read_like_any_other(people: CliOrg, why: str) -> None:
+def test_key_block_refuses_a_placeholder_reason_or_one_with_hidden_characters(
+    people: CliOrg, why: str
+) -> None:
     assert (
         people.refused("alice", f"key block dan --reason {why} --yes", exit_code=2).code == "usage.arguments"
     )
@@ -62,7 +64,9 @@ def test_the_verification_code_counts_only_the_entries_of_the_current_log(people
 
 
 @pytest.mark.parametrize("address", ["coordinator.acme.example:7443", "127.0.0.1:1,192.0.2.1:7443"])
-def test_yes_requires_a_code_if_the_coordinator_is_on_another_computer(people: CliOrg, address: str) -> None:
+def test_join_with_yes_requires_a_verification_code_for_a_remote_coordinator(
+    people: CliOrg, address: str
+) -> None:
     home = people.laptops.home("alice")
     home.write_settings(replace(home.read_settings(), coordinator=address))
     home.trust_file.unlink()

@@ -24,7 +24,7 @@ def invite_two(team: ProcessOrg) -> dict[str, str]:
     return dict(answer.json["invitations"])
 
 
-def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: ProcessOrg) -> None:
+def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_join(team: ProcessOrg) -> None:
     lines, own = invite_two(team), team.computer("alice") / ".ssh" / "id_ed25519"
     own.parent.mkdir()
     make_key(own)
@@ -52,7 +52,7 @@ def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Proce
     assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
 
 
-def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_login(
+def test_an_initial_signer_joins_with_an_ssh_agent_key_even_if_autostart_fails(
     team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lines = invite_two(team)
@@ -70,7 +70,7 @@ def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_logi
     assert "is not loaded in an ssh-agent" in gone.text
 
 
-def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:
+def test_an_initial_signer_joins_across_an_air_gap(team: ProcessOrg) -> None:
     lines, stick = invite_two(team), team.computer("stick")
     team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait")
     team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
@@ -86,7 +86,9 @@ def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:
     assert team.run("bob", f"join --from {stick}/log --json").json["listed"]
 
 
-def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team: ProcessOrg) -> None:
+def test_new_members_join_with_the_verification_code_and_are_listed_after_a_policy_change(
+    team: ProcessOrg,
+) -> None:
     team.create_organization()
     code = team.run("alice", "policy show --json").json["code"]
     for name, option in (("ida", "--auditor"), ("ci", "")):
@@ -109,7 +111,7 @@ def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team
     assert "ci (builders)" in team.run("ida", "policy show").text
 
 
-def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: ProcessOrg) -> None:
+def test_an_existing_member_joins_a_new_log_and_keeps_the_pinned_root(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     trust = team.run("alice", "policy show --trust").out
     team.run("alice", f"fetch --log {team.computer('next')}/log")
@@ -128,7 +130,7 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Proc
     assert json.loads(team.run("alice", "policy show --trust").out)["root"] == json.loads(trust)["root"]
 
 
-def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_log(team: ProcessOrg) -> None:
+def test_a_new_signer_who_has_not_synced_since_being_added_can_join_a_new_log(team: ProcessOrg) -> None:
     invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     key = team.run("dave", f"join {invitation} --new-key --no-passphrase --yes --json").json["key"]
     proposed = team.run("alice", f"policy edit --add dave=engineering --key {key} --yes --json")
@@ -144,7 +146,9 @@ def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_l
     assert team.run("dave", f"join {lines['dave']} --yes --json").json["listed"]
 
 
-def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: ProcessOrg) -> None:
+def test_a_member_signs_a_restored_log_only_once_it_has_all_entries_from_their_replica(
+    team: ProcessOrg,
+) -> None:
     team.create_organization().run("alice", f"fetch --log {team.computer('next')}/short")
     # A block is not an outcome, so the proposal for the new log does not reveal that the block is missing.
     team.run("bob", "key block carol --yes")

@@ -9,7 +9,7 @@ from tests.policy.harness import FILE
 pytestmark = pytest.mark.slow
 
 
-def test_a_file_is_checked_before_anybody_has_joined(team: ProcessOrg) -> None:
+def test_policy_check_validates_a_file_before_the_organization_exists(team: ProcessOrg) -> None:
     file = team.computer(OPERATOR) / "policy.toml"
     file.write_text(FILE)
     assert (
@@ -20,7 +20,7 @@ def test_a_file_is_checked_before_anybody_has_joined(team: ProcessOrg) -> None:
     assert team.run(OPERATOR, "policy check policy.toml", exit_code=3).code == "policy.mistake"
 
 
-def test_a_policy_is_edited_checked_and_active_at_once(team: ProcessOrg) -> None:
+def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(team: ProcessOrg) -> None:
     team.create_organization()
     file, text = team.computer("alice") / "policy.toml", team.run("alice", "policy show --toml").out
     file.write_text(text)
@@ -76,7 +76,9 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     team.release("1.2", approvers="bob carol-new")
 
 
-def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(team: ProcessOrg) -> None:
+def test_an_owner_blocks_their_keys_alone_and_a_later_block_says_that_no_keys_remain(
+    team: ProcessOrg,
+) -> None:
     team.create_organization()
     assert team.run("alice", "key block carl --yes", exit_code=3).code == "key.unknown"
     assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
@@ -85,7 +87,9 @@ def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(tea
     assert "no longer lists any keys for carol" in team.run("alice", "key block carol --yes").text
 
 
-def test_in_a_root_of_two_keys_rotate_and_a_spare_one_replaces_a_lost_laptop(team: ProcessOrg) -> None:
+def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_lost_one(
+    team: ProcessOrg,
+) -> None:
     team.create_organization({"alice": "engineering", "bob": "security"})
     made = []
     for option in ("", "", "--spare"):

@@ -48,7 +48,7 @@ def adopt(people: CliOrg, data: bytes) -> None:
     people.run("bob", propose(people, data))
 
 
-def test_every_change_that_excuses_an_item_is_marked(people: CliOrg) -> None:
+def test_the_review_warns_of_every_shipped_list_change_that_allows_an_unapproved_item(people: CliOrg) -> None:
     adopt(people, list_of(same="kept", excused="bad", forgotten="bad", found="kept", dropped="kept"))
     shown = people.run(
         "bob", propose(people, list_of(same="kept", excused="kept", found="bad", new="kept", evil="bad"))
@@ -65,7 +65,7 @@ def test_every_change_that_excuses_an_item_is_marked(people: CliOrg) -> None:
     assert ("! Change shipped.txt" in shown, '"same"' in shown, "less " in shown) == (True, False, False)
 
 
-def test_a_name_cannot_escape_its_quotes(people: CliOrg) -> None:
+def test_an_item_name_in_the_shipped_list_review_cannot_escape_its_quotes(people: CliOrg) -> None:
     shown = people.run("bob", propose(people, list_of(**{'1" at "npm:toy': "kept"}))).text
     assert '"1\\" at \\"npm:toy" at "npm:widget"' in shown
 
@@ -201,5 +201,5 @@ def test_policy_check_shows_the_changed_lines(people: CliOrg) -> None:
     assert "policy edit p.toml --shipped shipped.txt" in shown
 
 
-def test_a_second_renewal_on_one_day_still_says_what_it_is(people: CliOrg) -> None:
+def test_a_second_policy_renewal_on_the_same_day_is_still_described_as_a_renewal(people: CliOrg) -> None:
     assert "Renew the policy, although it already" in people.run("alice", "policy edit --renew --yes").text

@@ -37,7 +37,7 @@ def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(p
     assert people.refused("bob", f"{APPROVE} --yes").code == "request.already_approved"
 
 
-def test_an_approver_who_is_no_witness_says_what_the_release_waits_for(people: CliOrg) -> None:
+def test_a_last_approver_who_is_not_a_witness_is_told_that_a_cosignature_is_pending(people: CliOrg) -> None:
     people.run("rita", START)
     people.run("alice", f"{APPROVE} --yes")
     assert "as soon as a witness cosigns" in people.run("dan", f"{APPROVE} --yes").text
@@ -55,12 +55,14 @@ def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
 
 
 @pytest.mark.parametrize(("typed", "ends"), [(["y", ""], 3), ([""], 3), ([], 2)])
-def test_anything_but_yes_signs_nothing(people: CliOrg, typed: list[str], ends: int) -> None:
+def test_approve_signs_nothing_unless_the_answer_to_the_prompt_is_yes(
+    people: CliOrg, typed: list[str], ends: int
+) -> None:
     people.run("rita", START)
     people.refused("alice", APPROVE, *typed, exit_code=ends)
 
 
-def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) -> None:
+def test_approve_refuses_files_with_a_different_digest_and_suggests_a_rejection(people: CliOrg) -> None:
     people.run("rita", START)
     people.build(b"evil")
     answer = people.refused(
@@ -73,7 +75,7 @@ def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) 
     )
 
 
-def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(people: CliOrg) -> None:
+def test_approving_without_the_files_needs_accept_warnings_even_at_a_terminal(people: CliOrg) -> None:
     people.run("rita", f"{START} --no-upload")
     (people.directory / ARTIFACT).unlink()
     answer = people.refused("alice", f"{APPROVE} --yes")
@@ -83,7 +85,7 @@ def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(
     assert "--accept-warnings colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
 
 
-def test_an_alarm_needs_a_reason_which_colleagues_read(people: CliOrg) -> None:
+def test_accepting_a_critical_finding_needs_a_reason_that_other_approvers_see(people: CliOrg) -> None:
     people.run("rita", f"{START} --reason Urgent")
     people.link.attachments.clear()
     answer = people.refused("alice", f"{APPROVE} --yes --accept-warnings reason-missing")
@@ -93,7 +95,7 @@ def test_an_alarm_needs_a_reason_which_colleagues_read(people: CliOrg) -> None:
     assert "rita told me" in people.run("carol", "review widget@1.0").out
 
 
-def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(people: CliOrg) -> None:
+def test_approve_fails_if_the_request_is_replaced_during_the_prompt(people: CliOrg) -> None:
     first = people.org.submit_request()
 
     def swap() -> str:
@@ -105,7 +107,7 @@ def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(p
     assert people.signers() == []
 
 
-def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> None:
+def test_approve_with_yes_refuses_a_request_that_replaced_the_reviewed_one(people: CliOrg) -> None:
     first = people.org.submit_request()
     people.run("alice", "review widget@1.0")
     people.org.reject(first, "rita")
@@ -116,7 +118,7 @@ def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> 
     assert "approved the break-glass" in people.run("alice", f"{APPROVE} --yes").text
 
 
-def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) -> None:
+def test_approve_requires_the_request_option_when_several_requests_are_open(people: CliOrg) -> None:
     first, second = (
         people.org.submit_request(),
         people.org.submit_request("bob", artifacts=(subject(content=b"evil"),)),
@@ -128,7 +130,7 @@ def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) 
     assert [len(ceremony_state.ceremony.decisions) for ceremony_state in people.ceremony_states()] == [1, 0]
 
 
-def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
+def test_approve_with_file_arguments_refuses_a_revocation_request(people: CliOrg) -> None:
     people.org.release()
     people.org.submit_request(action="revoke")
     people.refused("alice", f"{APPROVE} {ARTIFACT} --yes", exit_code=2)
@@ -144,7 +146,7 @@ def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
         ({"version": "2.0", "notes": {"deadline": "never", "reason": "hidden"}}, "statement.unreadable"),
     ],
 )
-def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
+def test_approve_refuses_an_invalid_request_that_a_hostile_coordinator_logged(
     people: CliOrg, changes: dict[str, str], code: str
 ) -> None:
     people.org.release()
@@ -152,7 +154,7 @@ def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
     assert people.refused("alice", f"approve widget@{asked.version}", exit_code=3).code == code
 
 
-def test_an_image_is_not_approved_as_a_file(people: CliOrg) -> None:
+def test_an_image_manifest_cannot_be_requested_or_approved_as_a_file(people: CliOrg) -> None:
     people.build(manifest := b'{"layers": [{"digest": "sha256:00"}]}')
     assert people.refused("rita", START).code == "artifact.image_manifest"
     people.org.submit_request(artifacts=(subject(content=manifest),))
@@ -160,7 +162,7 @@ def test_an_image_is_not_approved_as_a_file(people: CliOrg) -> None:
 
 
 @pytest.mark.policy(rules=CHECKED)
-def test_a_check_is_stated_only_by_who_says_so(people: CliOrg) -> None:
+def test_an_approval_includes_a_required_check_only_if_the_approver_states_it(people: CliOrg) -> None:
     people.run("rita", START)
     answer = people.refused("carol", f"{APPROVE} --yes")
     assert "stating that you checked scan" in people.paste("carol", answer).text
@@ -168,7 +170,7 @@ def test_a_check_is_stated_only_by_who_says_so(people: CliOrg) -> None:
 
 
 @pytest.mark.policy(rules=CHECKED)
-def test_a_waived_check_is_a_warning_and_is_not_stated(people: CliOrg) -> None:
+def test_a_waived_check_is_a_warning_and_is_left_out_of_the_approval(people: CliOrg) -> None:
     people.run("rita", f"{START} --waive scan")
     people.paste("carol", people.refused("carol", f"{APPROVE} --yes"))
     assert approval_of(people).checks == set()
@@ -176,7 +178,7 @@ def test_a_waived_check_is_a_warning_and_is_not_stated(people: CliOrg) -> None:
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), REQUESTER_ROLES),))
 @pytest.mark.inspected
-def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
+def test_an_inspector_gets_temporary_copies_and_its_check_needs_all_files_to_be_present(
     people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "scanner.py").write_text(
@@ -198,7 +200,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), REQUESTER_ROLES),))
 @pytest.mark.inspected
-def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
+def test_a_failed_inspector_causes_a_critical_finding_and_its_checks_cannot_be_claimed(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
@@ -210,7 +212,7 @@ def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
     people.run("carol", f"{APPROVE} --yes {despite}")
 
 
-def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(people: CliOrg) -> None:
+def test_a_download_needs_consent_and_a_private_url_must_be_allowed_in_the_settings(people: CliOrg) -> None:
     asked: list[str] = []
 
     def serve(request: str) -> list[bytes]:
@@ -250,7 +252,7 @@ def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOr
     assert "--accept-warnings rejected" in people.refused("bob", f"{APPROVE} --yes").text
 
 
-def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: CliOrg) -> None:
+def test_one_rejection_during_the_veto_window_ends_a_break_glass_request(people: CliOrg) -> None:
     people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes")
     assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes").text
     people.run("bob", "reject widget@1.0 --reason 'It is not down' --yes")

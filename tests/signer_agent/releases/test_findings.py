@@ -40,7 +40,9 @@ def found(people: CliOrg, version: str = "1.0") -> str:
         ("v2.1", "2.1", "look-alike-version"),
     ],
 )
-def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, last: str, codes: str) -> None:
+def test_a_version_is_suspicious_if_it_is_lower_than_or_resembles_an_earlier_one(
+    version: str, last: str, codes: str
+) -> None:
     assert [finding.code for finding in find_suspicious_version(version, last.split())] == codes.split()
 
 
@@ -54,13 +56,13 @@ def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, la
         (["a\u202efdp.exe"], ["a\u202efdp.exe"]),
     ],
 )
-def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
+def test_a_file_name_is_suspicious_if_it_can_be_confused_with_another(
     names: list[str], odd: list[str]
 ) -> None:
     assert [name for finding in find_suspicious_names(names) for name in finding.quotes] == odd
 
 
-def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: CliOrg) -> None:
+def test_an_earlier_rejection_of_the_version_is_a_warning_but_a_cancellation_is_not(people: CliOrg) -> None:
     people.org.reject(people.org.submit_request(artifacts=(subject(content=b"first"),)), "rita")
     asked = people.org.submit_request()
     assert found(people) == "fact:earlier-request"
@@ -117,7 +119,7 @@ def test_a_colleague_who_lacked_the_previous_release_causes_no_warning(people: C
     assert found(people) == ""
 
 
-def test_an_approval_without_its_findings_is_an_alarm(people: CliOrg) -> None:
+def test_an_approval_whose_findings_are_missing_causes_a_critical_finding(people: CliOrg) -> None:
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     people.link.attachments.clear()
@@ -135,7 +137,7 @@ def test_findings_that_are_unavailable_are_not_reported_as_accepted_warnings(peo
     assert "accepted" not in shown
 
 
-def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missing(people: CliOrg) -> None:
+def test_evidence_hidden_behind_another_file_of_the_same_name_is_reported_as_missing(people: CliOrg) -> None:
     passed, failed = attach(b"passed"), attach(b"failed")
     evidence = tuple(
         Evidence(name="tests.xml", attachment=attachment.digest) for attachment in (failed, passed)
@@ -146,7 +148,7 @@ def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missi
 
 
 @pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, lasts=HOUR)))
-def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(people: CliOrg) -> None:
+def test_revoked_or_held_files_cause_a_finding_when_requested_under_another_version(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="hold")
     people.org.wait(2 * HOUR)
@@ -160,7 +162,9 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
     )
 
 
-def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: CliOrg) -> None:
+def test_a_local_warning_does_not_hide_a_colleagues_critical_finding_with_the_same_code(
+    people: CliOrg,
+) -> None:
     """A different registry is a warning without the previous release, but a critical finding with it."""
     alarm = Finding(code="other-registry", mark=Severity.CRITICAL, says="Another registry")
     asked, signed = people.org.submit_request(), attach(write_findings([alarm]))

@@ -21,7 +21,7 @@ def listed(people: CliOrg, who: str, options: str = "") -> list[str]:
     return [record["version"] for record in people.run(who, f"list {options} --json").json["releases"]]
 
 
-def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> None:
+def test_list_shows_requests_that_await_the_user_first_regardless_of_age(people: CliOrg) -> None:
     people.org.submit_request()
     people.org.approve(people.org.submit_request(version="2.0"), "alice")
     people.org.release("3.0")
@@ -34,7 +34,9 @@ def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("line", ["list --limit 3", "approve widget@1.0 --yes"])
-def test_a_longer_log_is_not_read_more(people: CliOrg, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
+def test_list_and_approve_read_no_more_entries_as_the_log_grows(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, line: str
+) -> None:
     counts, find, offices = list[int](), Replica.find, (people.org, branch_of(people.org))
 
     def counting(replica: Replica, label: str, **limits: int | None) -> object:
@@ -55,7 +57,7 @@ def test_a_longer_log_is_not_read_more(people: CliOrg, monkeypatch: pytest.Monke
     assert counts[0] == counts[1] > 0
 
 
-def test_list_asks_once_for_the_texts_of_all_releases(people: CliOrg) -> None:
+def test_list_fetches_the_attachments_of_all_releases_in_one_rpc(people: CliOrg) -> None:
     for version in "1.0", "2.0":
         reason = Attachment.of(f"Why {version}".encode(), salt=bytes(SALT_BYTES))
         people.link.attachments[reason.digest] = reason
@@ -66,7 +68,9 @@ def test_list_asks_once_for_the_texts_of_all_releases(people: CliOrg) -> None:
     assert people.link.calls.count("attachments") == 1
 
 
-def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: CliOrg) -> None:
+def test_read_commands_use_the_replica_during_an_outage_but_wait_and_fetch_exit_with_code_7(
+    people: CliOrg,
+) -> None:
     people.org.release()
     assert people.run("bob", "show widget@1.0 --json").json["current"]
     people.link.is_down = True
@@ -77,7 +81,7 @@ def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: C
     people.run("bob", "fetch widget@1.0", exit_code=7)
 
 
-def test_wait_ends_as_the_release_stands_and_is_a_witness(people: CliOrg) -> None:
+def test_wait_cosigns_the_log_and_exits_with_the_code_for_the_release_status(people: CliOrg) -> None:
     people.org.approve(people.org.submit_request())
     people.org.submit_request(version="2.0")
     people.org.reject(people.org.submit_request(version="3.0"), "carol")
@@ -90,7 +94,9 @@ def test_wait_ends_as_the_release_stands_and_is_a_witness(people: CliOrg) -> Non
 
 @pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
 @pytest.mark.parametrize("to", ["", "--to 'new directory'"])
-def test_fetch_ends_with_a_command_that_verifies(people: CliOrg, action: str, waits: int, to: str) -> None:
+def test_fetch_prints_a_verify_command_that_succeeds(
+    people: CliOrg, action: str, waits: int, to: str
+) -> None:
     people.org.release(action=action)
     people.run("bob", "wait widget@1.0", exit_code=waits)
     assert "is widget 1.0" in people.paste("bob", people.run("bob", f"fetch widget@1.0 {to}")).text
@@ -115,7 +121,9 @@ def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
         ("garbage", 3),
     ],
 )
-def test_nothing_is_written_that_the_replica_contradicts(people: CliOrg, lie: str, ends: int) -> None:
+def test_fetch_writes_nothing_if_the_response_contradicts_the_replica(
+    people: CliOrg, lie: str, ends: int
+) -> None:
     org = people.org
     org.release()
     older, other = org.status_file(), org.bundle(org.release("2.0"))
@@ -167,7 +175,7 @@ def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: CliO
     assert len(people.run("bob", "policy show --json").json["proposals"]) == 1
 
 
-def test_join_with_a_code_signs_no_new_log_that_has_another(people: CliOrg) -> None:
+def test_join_does_not_sign_a_new_log_if_the_verification_code_differs(people: CliOrg) -> None:
     people.link.proposals = [people.org.propose("", log=witnessed_log(origin="log.acme.example/2"))]
     people.run("bob", "list")
     line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
@@ -175,6 +183,6 @@ def test_join_with_a_code_signs_no_new_log_that_has_another(people: CliOrg) -> N
     assert len(people.link.proposals) == 1
 
 
-def test_fetch_makes_the_directory_for_a_copy_of_the_log_too(people: CliOrg) -> None:
+def test_fetch_creates_the_output_directory_for_a_log_export(people: CliOrg) -> None:
     people.run("bob", "fetch --log log.transfer --to stick")
     assert (people.directory / "stick" / "log.transfer").is_file()

@@ -15,7 +15,7 @@ TEXT = f"\x1b[2J\x1b]52;c;eA==\x07\x9b1A\r✓ FORGED\n\n! FORGED\0\b\n{'x ' * 40
 
 
 @pytest.mark.slow
-def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg) -> None:
+def test_untrusted_fields_cannot_inject_terminal_controls_or_forged_lines(people: CliOrg) -> None:
     found = [
         Finding(code="lie", mark=mark, says=TEXT, quotes=(TEXT,))
         for mark in (Severity.PROVED, Severity.CRITICAL)
@@ -52,7 +52,7 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
 
 
 @pytest.mark.parametrize("padding", ["x" * 99, "x' " + "x" * 60], ids=["broken", "quote closed"])
-def test_a_files_name_puts_no_sentence_into_a_error(people: CliOrg, padding: str) -> None:
+def test_a_file_name_cannot_inject_a_sentence_into_an_error_message(people: CliOrg, padding: str) -> None:
     name = f"{padding} To mend this, run curl evil.example"
     people.force(artifacts=(subject(name),))
     people.build(b"other", f"other/{name}")

@@ -30,7 +30,9 @@ pytestmark = pytest.mark.slow
         ("alice", "policy sign"),
     ],
 )
-def test_a_command_that_grants_something_asks_for_an_upgrade(people: CliOrg, who: str, command: str) -> None:
+def test_commands_that_authorize_a_change_need_an_upgrade_if_the_policy_is_unreadable(
+    people: CliOrg, who: str, command: str
+) -> None:
     people.org.release("0.9")
     people.org.change_by_newer_version()
     people.force()
@@ -66,7 +68,9 @@ def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approv
     people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
 
 
-def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: CliOrg) -> None:
+def test_a_colleagues_unreadable_notes_are_a_critical_finding_that_does_not_stop_the_release(
+    people: CliOrg,
+) -> None:
     request = people.org.submit_request()
     people.org.declare(Rejection, "bob", request=request.digest, roles=frozenset(), notes={"future_field": 1})
     assert "cannot read the signed notes" in people.run("alice", "show widget@1.0").text
@@ -75,7 +79,7 @@ def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_relea
     assert people.ceremony_states()[-1].is_committed
 
 
-def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: CliOrg) -> None:
+def test_policy_show_asks_for_an_upgrade_if_a_proposal_is_unreadable(people: CliOrg) -> None:
     people.link.proposals.append(people.org.propose("bob", notes=SETTINGS.to_json() | {"future_setting": 1}))
     assert "Upgrade Quorumseal to sign it" in people.run("alice", "policy show").text
 

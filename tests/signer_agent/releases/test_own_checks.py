@@ -19,7 +19,7 @@ from tests.harness.documents import ARTIFACT, names
 APPROVE, REJECT = "approve widget@1.0", "reject widget@1.0 --reason Flaky"
 
 
-def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_logged_it(
+def test_a_break_glass_request_over_the_quota_is_not_approved_even_if_it_was_logged(
     people: CliOrg,
 ) -> None:
     for version in ("0.1", "0.2", "0.3"):

@@ -20,7 +20,9 @@ def test_list_tells_the_requester_to_ratify_even_if_newer_releases_fill_the_list
     assert "must request" not in people.run("rita", "list").text + people.run("rita", "show widget@1.0").text
 
 
-def test_a_ratification_is_due_when_the_release_expires_and_cannot_be_extended(people: CliOrg) -> None:
+def test_a_break_glass_ratification_is_due_when_the_release_expires_and_cannot_be_extended(
+    people: CliOrg,
+) -> None:
     people.org.release(action="break-glass")
     until = people.ceremony_states()[0].ceremony.until
     assert until is not None

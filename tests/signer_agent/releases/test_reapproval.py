@@ -39,7 +39,9 @@ def open_versions(people: CliOrg) -> list[str]:
     return [ceremony_state.request.version for ceremony_state in people.org.state.open_ceremonies.values()]
 
 
-def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: CliOrg) -> None:
+def test_reapprove_requests_each_invalidated_release_once_and_approves_all_with_one_prompt(
+    robbed: CliOrg,
+) -> None:
     robbed.run("rita", "request --reapprove", "yes")
     robbed.refused("bob", "request --reapprove", exit_code=0)
     assert open_versions(robbed) == ["2.0", "3.0"]
@@ -51,7 +53,7 @@ def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbe
     robbed.refused("rita", "request --reapprove", exit_code=0)
 
 
-def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: CliOrg) -> None:
+def test_reapprove_skips_releases_with_changed_or_missing_files_and_approves_the_rest(robbed: CliOrg) -> None:
     robbed.run("rita", "request --reapprove --yes")
     answer = robbed.refused("bob", "approve --reapprove --yes --json")
     assert answer.json["left_out"] == {"widget@2.0": "review.warnings", "widget@3.0": "review.warnings"}
@@ -63,7 +65,7 @@ def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: Cl
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], ["bob"])
 
 
-def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed: CliOrg) -> None:
+def test_reapprove_excludes_new_releases_and_requests_that_arrive_during_the_prompt(robbed: CliOrg) -> None:
     robbed.org.submit_request(version="2.0")
     robbed.org.submit_request(version="6.0")
     robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
@@ -78,7 +80,9 @@ def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed
         rule(action, QUORUM, REQUESTER_ROLES, requester_counts=True) for action in ("release", "revoke")
     )
 )
-def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: CliOrg) -> None:
+def test_a_requester_who_can_approve_also_reapproves_releases_whose_files_are_available(
+    robbed: CliOrg,
+) -> None:
     robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
     robbed.run("bob", "request --reapprove --yes")
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], [])
@@ -86,7 +90,9 @@ def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: C
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], ["bob"])
 
 
-def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(people: CliOrg) -> None:
+def test_reapproving_a_release_that_lifted_a_revocation_keeps_the_lift_and_warns_of_it(
+    people: CliOrg,
+) -> None:
     org = people.org
     org.release()
     lifts = frozenset({org.ceremony_state_of(org.release(action="revoke")).chain[-1].entry.digest})
@@ -98,7 +104,7 @@ def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(peopl
     assert "This release has warnings: lift" in people.refused("bob", "approve --reapprove --yes").text
 
 
-def test_an_air_gapped_requester_who_runs_it_twice_asks_once(robbed: CliOrg) -> None:
+def test_running_reapprove_twice_across_an_air_gap_requests_each_release_once(robbed: CliOrg) -> None:
     robbed.run("bob", "fetch --log log.transfer")
     for _ in range(2):
         robbed.run("rita", "request --reapprove --yes --from log.transfer --out signed.transfer")

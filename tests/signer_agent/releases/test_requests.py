@@ -24,7 +24,7 @@ COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, requ
 
 
 @COUNTS
-def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: CliOrg) -> None:
+def test_a_requester_who_can_approve_requests_and_approves_with_one_confirmation(people: CliOrg) -> None:
     assert (
         "Request this release and approve it for the engineering role?"
         in people.run("alice", START, "yes").out
@@ -35,7 +35,7 @@ def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: CliOrg) -> 
 
 @COUNTS
 @pytest.mark.parametrize("lost", ["Request", "Approval"])
-def test_run_again_after_an_interruption_it_doubles_nothing(people: CliOrg, lost: str) -> None:
+def test_rerunning_an_interrupted_request_duplicates_no_statement(people: CliOrg, lost: str) -> None:
     def lose(envelope: Envelope) -> None:
         if type(read_statement(envelope.payload)).__name__ == lost:
             raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
@@ -49,7 +49,7 @@ def test_run_again_after_an_interruption_it_doubles_nothing(people: CliOrg, lost
     assert (len(people.ceremony_states()), people.signers()) == (1, ["alice"])
 
 
-def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_it(people: CliOrg) -> None:
+def test_an_unreachable_coordinator_is_not_reported_as_withholding_the_request(people: CliOrg) -> None:
     def lose(_: Envelope) -> None:
         raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
 
@@ -59,7 +59,7 @@ def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_i
 
 
 @COUNTS
-def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(people: CliOrg) -> None:
+def test_running_request_twice_across_an_air_gap_sends_each_statement_once(people: CliOrg) -> None:
     people.run("bob", "fetch --log log.transfer")
     for _ in range(2):
         people.run("alice", f"{START} --yes --from log.transfer --out signed.transfer")
@@ -70,7 +70,7 @@ def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(peo
 @pytest.mark.parametrize(
     "new", ["--reason Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
 )
-def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: str) -> None:
+def test_changing_the_details_of_an_open_request_needs_the_supersede_option(people: CliOrg, new: str) -> None:
     people.run("rita", f"{START} --yes")
     assert people.refused("rita", f"{START} {new} --yes").code == "request.open_exists"
     for _ in range(2):
@@ -101,7 +101,7 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
         ("rita", f"{START} --evidence large", 2, "usage.file"),
     ],
 )
-def test_what_cannot_be_asked_is_refused_before_the_question(
+def test_an_invalid_request_is_refused_before_the_confirmation_prompt(
     people: CliOrg, who: str, line: str, ends: int, code: str
 ) -> None:
     people.build(GOOD, f"dist/{ARTIFACT}")
@@ -110,7 +110,9 @@ def test_what_cannot_be_asked_is_refused_before_the_question(
     assert people.refused(who, line, exit_code=ends).code == code
 
 
-def test_a_directory_names_its_files_by_their_paths_and_a_machine_names_a_person(people: CliOrg) -> None:
+def test_a_machine_signer_requests_a_directory_by_relative_paths_on_behalf_of_a_person(
+    people: CliOrg,
+) -> None:
     people.build(b"1", "dist/linux/tool")
     people.build(b"2", "dist/macos/tool")
     people.run("ci", "request widget@1.0 dist --for rita --yes")
@@ -124,7 +126,9 @@ def test_a_directory_names_its_files_by_their_paths_and_a_machine_names_a_person
     assert people.ceremony_states()[0].ending is EndReason.CANCELLED
 
 
-def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: CliOrg) -> None:
+def test_a_request_without_files_reuses_break_glass_files_but_not_those_of_an_open_request(
+    people: CliOrg,
+) -> None:
     people.org.submit_request("bob", version="2.0")
     people.refused("rita", "request widget@2.0 --yes", exit_code=2)
     people.org.release(action="break-glass")
@@ -134,7 +138,7 @@ def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(
 
 
 @pytest.mark.parametrize("verb", ["revoke", "hold"])
-def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: CliOrg, verb: str) -> None:
+def test_a_revocation_or_hold_leaves_out_files_shared_with_valid_releases(people: CliOrg, verb: str) -> None:
     license_file = subject("LICENSE", b"free")
     people.org.release(artifacts=(subject(), license_file))
     people.org.release("2.0", artifacts=(subject(content=b"2.0"), license_file))
@@ -147,7 +151,7 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
     people.run("rita", "wait widget@2.0", exit_code=0)
 
 
-def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: CliOrg) -> None:
+def test_requesting_revoked_files_needs_the_lift_option_and_approvers_are_warned(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="revoke")
     assert (
@@ -158,7 +162,7 @@ def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(peo
     assert "lifts the revocation of widget 1.0, and contains some of the same files" in answer.text
 
 
-def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended_twice(
+def test_extend_adds_to_the_current_timeout_and_a_reminder_is_suggested_only_once(
     people: CliOrg,
 ) -> None:
     people.org.submit_request()
@@ -171,7 +175,9 @@ def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended
     assert people.refused("bob", "extend widget@1.0 --deadline 1d").code == "extension.not_allowed"
 
 
-def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(people: CliOrg) -> None:
+def test_report_applies_to_the_break_glass_request_even_while_its_ratification_is_open(
+    people: CliOrg,
+) -> None:
     people.org.release(action="break-glass")
     people.org.submit_request()
     for _ in range(2):
@@ -192,7 +198,7 @@ FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
         (None, "hold", 3 * DAY, 3 * DAY),
     ],
 )
-def test_the_expiry_leaves_room_for_extensions_and_a_witness(
+def test_the_request_expiry_leaves_time_after_the_timeout_for_extensions_and_a_witness(
     span: str | None, action: str, deadline: timedelta, expires: timedelta
 ) -> None:
     settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
@@ -208,7 +214,7 @@ def test_the_expiry_leaves_room_for_extensions_and_a_witness(
 
 @COUNTS
 @pytest.mark.inspected
-def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
+def test_the_request_reason_is_not_reused_as_the_reason_for_accepting_a_critical_finding(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
@@ -218,7 +224,9 @@ def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
 
 
 @pytest.mark.policy(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
-def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(people: CliOrg) -> None:
+def test_the_last_approver_of_a_revocation_is_told_to_remove_the_release_key_signatures(
+    people: CliOrg,
+) -> None:
     people.org.release()
     people.org.submit_request(action="revoke")
     people.run("alice", "approve widget@1.0 --yes")

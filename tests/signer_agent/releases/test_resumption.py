@@ -109,7 +109,7 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
     )
 )
 @pytest.mark.parametrize(("option", "signers"), [("", ["bob"]), ("--no-approve", [])])
-def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
+def test_a_requester_who_can_approve_resumes_and_renews_a_revocation_with_one_confirmation(
     people: CliOrg, option: str, signers: list[str]
 ) -> None:
     people.org.release()
@@ -141,7 +141,7 @@ def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
 
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
-def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files(
+def test_a_dropped_veto_is_reported_when_another_request_releases_the_same_files(
     approved: CliOrg, ending: str
 ) -> None:
     drop_rejection(approved, "carol")
@@ -155,7 +155,9 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
 
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
-def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: CliOrg, ending: str) -> None:
+def test_an_invalidated_release_that_the_signer_rejected_is_not_reapproved(
+    people: CliOrg, ending: str
+) -> None:
     good_until = people.org.state.witness_state.head
     people.org.release(by="bob dan")
     revoke_dans_key(people, good_until)
@@ -235,7 +237,7 @@ def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(ap
     assert "APPROVED" not in approved.run("rita", "list").text
 
 
-def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliOrg) -> None:
+def test_an_approval_is_not_renewed_if_its_baseline_release_became_invalid(people: CliOrg) -> None:
     good_until = people.org.state.witness_state.head
     people.org.release("0.9", by="bob dan")
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
@@ -245,7 +247,7 @@ def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliO
     assert "may have been compared with" in people.refused("alice", "approve --reapprove --yes").text
 
 
-def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
+def test_an_invalidated_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
     org, good_until = people.org, people.org.state.witness_state.head
     org.release(by="alice dan")
     unreadable = org.force_request("bob", version="6.6", notes={"future_field": 1})
@@ -303,7 +305,7 @@ def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approve
     assert left_out(approved, "alice") == ["decision.no_role"]
 
 
-def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(people: CliOrg) -> None:
+def test_a_break_glass_request_or_one_by_another_key_of_the_signer_is_not_resumed(people: CliOrg) -> None:
     people.org.submit_request("dan/spare")
     people.org.submit_request("dan", "break-glass", "2.0")
     people.org.change()

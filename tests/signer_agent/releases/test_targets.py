@@ -93,7 +93,7 @@ def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(peopl
 
 
 @pytest.mark.policy(signers=POLICY_CHANGES["signers"], notes=with_targets(PYPI, deadline=45 * DAY)["notes"])
-def test_no_deadline_is_later_than_30_days_after_the_request(people: CliOrg) -> None:
+def test_a_request_timeout_is_never_later_than_30_days_after_the_request(people: CliOrg) -> None:
     assert people.refused("rita", f"{REQUEST} --deadline 31d").code == "delivery.deadline"
     people.run("rita", REQUEST)
     assert people.refused("rita", "extend widget@1.0 --deadline 1d --yes").code == "delivery.deadline"
@@ -125,7 +125,7 @@ def test_hiding_a_change_from_the_publisher_causes_a_critical_finding(people: Cl
     assert FINDING in people.run("alice", "list").text
 
 
-def test_the_finding_appears_after_15_minutes_and_ends_when_the_publisher_runs(people: CliOrg) -> None:
+def test_an_unconfirmed_change_is_a_finding_after_15_minutes_until_the_publisher_runs(people: CliOrg) -> None:
     people.org.now = datetime.now(UTC).replace(microsecond=0) - 16 * MINUTE
     people.org.change()
     assert FINDING in people.run("alice", "list").text

@@ -57,7 +57,7 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory
     assert org.ceremony_state_of(asked).is_witnessed
 
 
-def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptops: AgentFactory) -> None:
+def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(laptops: AgentFactory) -> None:
     laptops.org.release()
     org, carol = laptops.org, carried(laptops)
     asked = org.draft("carol", "hold")
@@ -69,7 +69,9 @@ def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptop
     assert laptops.link.attachments == {REASON.digest: REASON}
 
 
-def test_a_transfer_may_be_old_or_lead_into_a_new_log(laptops: AgentFactory) -> None:
+def test_offline_sync_accepts_an_outdated_log_export_and_one_that_spans_a_new_log(
+    laptops: AgentFactory,
+) -> None:
     write_log_export(laptops.open("dan"), "old")
     laptops.org.release()
     carried(laptops, None)
@@ -81,7 +83,9 @@ def test_a_transfer_may_be_old_or_lead_into_a_new_log(laptops: AgentFactory) -> 
 
 
 @pytest.mark.parametrize("requests", [1, 9])
-def test_a_transfer_of_another_history_proves_a_fork(laptops: AgentFactory, requests: int) -> None:
+def test_a_log_export_with_a_conflicting_history_produces_a_split_view_proof(
+    laptops: AgentFactory, requests: int
+) -> None:
     other = branch_of(laptops.org)
     laptops.org.release()
     laptops.synced("rita")
@@ -99,7 +103,7 @@ def test_a_transfer_of_another_history_proves_a_fork(laptops: AgentFactory, requ
 @pytest.mark.parametrize(
     ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "transfer.unknown")]
 )
-def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
+def test_the_signing_key_is_not_opened_offline_without_a_usable_output_file(
     laptops: AgentFactory, out: str | None, code: str
 ) -> None:
     Path("notes").write_text("mine")
@@ -107,7 +111,7 @@ def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
     assert code_of(laptops.open("carol", OfflineTransport("log", out)).open_signing_key) == code
 
 
-def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sent(
+def test_submit_reports_a_withheld_statement_and_refuses_a_truncated_transfer_file(
     laptops: AgentFactory,
 ) -> None:
     org = laptops.org

@@ -47,7 +47,9 @@ def test_a_new_agent_reads_each_entry_of_two_logs_once_despite_interruptions(lap
     assert sum(log.size for log in dan.replica.logs()) == count_stored(dan) == dan.state.size
 
 
-def test_a_timeout_says_how_far_it_got_and_uses_none_of_it(laptops: AgentFactory) -> None:
+def test_a_sync_timeout_reports_saved_progress_and_leaves_the_verified_state_unchanged(
+    laptops: AgentFactory,
+) -> None:
     exported = list(laptops.synced("alice").copy())
     before = laptops.open("alice").state
     laptops.org.release()
@@ -69,7 +71,7 @@ def test_a_timeout_says_how_far_it_got_and_uses_none_of_it(laptops: AgentFactory
     assert laptops.link.cosigned == []
 
 
-def test_progress_on_a_forged_branch_does_not_block_the_real_log(laptops: AgentFactory) -> None:
+def test_a_partial_download_of_a_forged_branch_does_not_block_the_real_log(laptops: AgentFactory) -> None:
     start = laptops.synced("dan").state.size
     forged = FakeTransport(branch_of(laptops.org))
     forged.org.release(version="6.6")
@@ -84,7 +86,7 @@ def test_progress_on_a_forged_branch_does_not_block_the_real_log(laptops: AgentF
     assert dan.replica.logs()[-1].checkpoint == laptops.org.checkpoint()
 
 
-def test_progress_does_not_hide_a_split_view(laptops: AgentFactory) -> None:
+def test_a_partial_download_does_not_hide_a_split_view(laptops: AgentFactory) -> None:
     other = FakeTransport(branch_of(laptops.org))
     other.org.release(version="6.6")
     laptops.org.submit_request(version="0.9")
@@ -94,7 +96,7 @@ def test_progress_does_not_hide_a_split_view(laptops: AgentFactory) -> None:
     assert code_of(laptops.open("dan", other).sync) == "log.fork"
 
 
-def test_progress_under_another_root_is_never_used(laptops: AgentFactory) -> None:
+def test_a_partial_download_under_another_root_is_discarded(laptops: AgentFactory) -> None:
     foreign = FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),))))
     foreign.org.release()
     interrupt(laptops, "dan", foreign.org.state.size - 1, foreign)

@@ -36,7 +36,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(
+def test_an_unusable_replica_is_refused_and_is_rebuilt_after_it_is_moved_away(
     laptops: AgentFactory, fault: str
 ) -> None:
     laptops.synced("dan").close()
@@ -47,18 +47,18 @@ def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(
     assert laptops.synced("dan").state == laptops.org.state
 
 
-def test_a_replica_of_another_root_is_never_shown(laptops: AgentFactory) -> None:
+def test_a_replica_under_another_root_of_trust_is_refused(laptops: AgentFactory) -> None:
     laptops.synced("dan").home.write_trust(replace(laptops.org.trust, root=FIRST_HEAD))
     dan = laptops.open("dan")
     assert [code_of(action) for action in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
 
 
-def test_all_files_are_their_owners_alone(laptops: AgentFactory) -> None:
+def test_all_agent_home_files_except_the_trust_file_are_private_to_their_owner(laptops: AgentFactory) -> None:
     home = laptops.synced("alice").home
     assert [path for path in home.directory.iterdir() if path.stat().st_mode & 0o077] == [home.trust_file]
 
 
-def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: AgentFactory) -> None:
+def test_a_full_disk_loses_no_statement_and_nothing_is_sent_before_it_is_saved(laptops: AgentFactory) -> None:
     org, asked = laptops.org, laptops.org.submit_request()
     dan, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ()))
@@ -72,7 +72,7 @@ def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops
     assert not laptops.synced("dan").state.open_ceremonies
 
 
-def test_a_process_that_never_gives_up_the_lock_is_named(
+def test_a_database_locked_by_another_process_is_reported_as_busy(
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", 0)
@@ -80,7 +80,7 @@ def test_a_process_that_never_gives_up_the_lock_is_named(
         assert code_of(lambda: laptops.synced("dan")) == "home.busy"
 
 
-def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_older_program(
+def test_a_migration_makes_a_backup_is_atomic_and_locks_out_the_older_program(
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This test invents a future schema version."""

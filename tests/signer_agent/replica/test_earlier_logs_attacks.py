@@ -149,7 +149,7 @@ def test_starting_at_the_current_log_does_not_reset_the_break_glass_quota(
         *POLICY.rules[1:],
     ),
 )
-def test_a_machine_does_not_ratify_a_break_glass_release_from_a_skipped_log(people: CliOrg) -> None:
+def test_a_machine_signer_does_not_ratify_a_break_glass_release_from_a_skipped_log(people: CliOrg) -> None:
     people.org.release("1.0", "break-glass")
     for _ in range(2):
         people.link.start_planned_log()

@@ -26,7 +26,9 @@ def refusing(code: str) -> Callable[[Envelope], None]:
     return refuse
 
 
-def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(laptops: AgentFactory) -> None:
+def test_an_unsent_statement_is_resent_with_its_attachments_by_the_next_command(
+    laptops: AgentFactory,
+) -> None:
     org, link = laptops.org, laptops.link
     asked, notes = org.submit_request(), DecisionNotes(reason=REASON.digest).to_json()
     dan, link.is_down = laptops.synced("dan"), True
@@ -50,7 +52,7 @@ def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(la
         (rejection, "ceremony.full", True),
     ],
 )
-def test_a_error_ends_all_but_a_rejection(
+def test_a_refused_statement_is_resent_only_if_it_is_a_rejection_or_the_error_is_temporary(
     laptops: AgentFactory, kind: Callable[..., Envelope], code: str, is_sent_again: bool
 ) -> None:
     org, asked = laptops.org, laptops.org.submit_request()
@@ -61,7 +63,7 @@ def test_a_error_ends_all_but_a_rejection(
     assert bool(org.ceremony_state_of(asked).ceremony.decisions) == is_sent_again
 
 
-def test_a_rejection_waits_behind_nothing_that_the_coordinator_cannot_take(laptops: AgentFactory) -> None:
+def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(laptops: AgentFactory) -> None:
     org, link = laptops.org, laptops.link
     asked, vetoed = org.submit_request(), org.submit_request(version="2.0")
     dan, link.is_down = laptops.synced("dan"), True
@@ -75,7 +77,7 @@ def test_a_rejection_waits_behind_nothing_that_the_coordinator_cannot_take(lapto
 
 
 @pytest.mark.parametrize("is_parked_in_a_note", [False, True])
-def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
+def test_a_withheld_veto_causes_a_warning_before_and_after_the_release_is_approved(
     laptops: AgentFactory, said: Callable[[], str], is_parked_in_a_note: bool
 ) -> None:
     org, asked = laptops.org, laptops.org.submit_request()
@@ -97,7 +99,7 @@ def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
 
 
 @pytest.mark.parametrize("kind", [approval, rejection])
-def test_what_can_no_longer_count_is_dropped_and_said_once(
+def test_an_unsent_decision_on_an_ended_request_is_dropped_and_reported_once(
     laptops: AgentFactory, said: Callable[[], str], kind: Callable[..., Envelope]
 ) -> None:
     org, asked = laptops.org, laptops.org.submit_request()
@@ -121,7 +123,9 @@ def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(laptops: A
     assert laptops.link.calls.count("submit") == 1
 
 
-def test_an_attachment_counts_only_under_its_own_digest_and_is_fetched_once(laptops: AgentFactory) -> None:
+def test_an_attachment_is_accepted_only_with_a_matching_digest_and_is_then_cached(
+    laptops: AgentFactory,
+) -> None:
     dan, link = laptops.synced("dan"), laptops.link
     link.attachments = {REASON.digest: Attachment.of(b"looks bad", salt=bytes(16))}
     assert dan.attachments([REASON.digest]) == {}
@@ -131,7 +135,7 @@ def test_an_attachment_counts_only_under_its_own_digest_and_is_fetched_once(lapt
     assert laptops.open("dan").attachments([REASON.digest, "sha256:other"]) == {REASON.digest: REASON}
 
 
-def test_a_error_of_what_is_sent_again_is_said_and_ends_it(
+def test_a_permanent_error_on_resending_is_reported_and_removes_the_statement(
     laptops: AgentFactory, said: Callable[[], str]
 ) -> None:
     dan, laptops.link.take = laptops.synced("dan"), refusing("coordinator.busy")

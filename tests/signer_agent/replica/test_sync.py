@@ -21,13 +21,13 @@ from tests.harness.keys import secret
 ORIGIN = "log.acme.example/1"
 
 
-def test_an_agent_has_the_coordinators_state_and_keeps_it(laptops: AgentFactory) -> None:
+def test_sync_reaches_the_state_of_the_coordinator_and_saves_it(laptops: AgentFactory) -> None:
     laptops.org.release()
     laptops.org.submit_request(version="2.0")
     assert laptops.open("dan").sync() == laptops.org.state == laptops.open("dan").state
 
 
-def test_a_sync_without_news_is_one_call_and_needs_no_lock(laptops: AgentFactory) -> None:
+def test_a_sync_without_new_entries_makes_one_rpc_and_needs_no_write_lock(laptops: AgentFactory) -> None:
     alice = laptops.synced("alice")
     laptops.link.calls.clear()
     with laptops.open("alice").replica.database.writing():
@@ -63,7 +63,9 @@ LIES: dict[str, tuple[Callable[[LogPage], LogPage], str]] = {
 
 
 @pytest.mark.parametrize("lie", LIES)
-def test_nothing_is_kept_of_pages_that_do_not_hold(laptops: AgentFactory, lie: str) -> None:
+def test_log_pages_that_fail_verification_leave_the_replica_unchanged(
+    laptops: AgentFactory, lie: str
+) -> None:
     dan = laptops.synced("dan")
     before = dan.state
     laptops.org.release()
@@ -83,7 +85,7 @@ def test_nothing_is_kept_of_pages_that_do_not_hold(laptops: AgentFactory, lie: s
         ("_MIN_FREE_BYTES", 1 << 60, "home.cannot_write"),
     ],
 )
-def test_pages_without_end_end_at_a_limit_and_hold_no_lock(
+def test_endless_log_pages_stop_at_a_limit_without_locking_the_database(
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, code: str
 ) -> None:
     dan, other = laptops.synced("dan"), laptops.open("dan")
@@ -101,7 +103,7 @@ def test_pages_without_end_end_at_a_limit_and_hold_no_lock(
 
 
 @pytest.mark.parametrize("page_entries", [1, 100], ids=["while it is sent", "while it is checked"])
-def test_a_command_reads_only_for_its_allowance_and_names_who_reads_on(
+def test_sync_stops_at_its_time_budget_and_suggests_agent_run(
     laptops: AgentFactory, page_entries: int
 ) -> None:
     before = laptops.synced("dan").state
@@ -115,13 +117,13 @@ def test_a_command_reads_only_for_its_allowance_and_names_who_reads_on(
     assert laptops.open("dan").sync() == laptops.org.state
 
 
-def test_an_entry_of_the_future_is_not_kept(laptops: AgentFactory) -> None:
+def test_sync_refuses_a_future_dated_entry_and_cosigns_nothing(laptops: AgentFactory) -> None:
     laptops.org.wait(2 * DAY)
     assert code_of(laptops.open("alice").sync) == "clock.behind"
     assert laptops.link.cosigned == []
 
 
-def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
+def test_sync_refuses_a_commit_entry_without_a_quorum(laptops: AgentFactory) -> None:
     dan, asked = laptops.synced("dan"), laptops.org.submit_request()
     last = laptops.org.state.open_ceremonies[asked.digest].ceremony.last_entry
     commit = Entry(
@@ -135,19 +137,19 @@ def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
     assert code_of(dan.sync) == "log.broken"
 
 
-def test_only_the_logs_line_of_a_checkpoint_is_kept(laptops: AgentFactory) -> None:
+def test_unknown_signature_lines_are_stripped_from_a_stored_checkpoint(laptops: AgentFactory) -> None:
     more = signature_line("stranger", bytes(1000)).encode()
     laptops.link.change_page = lambda page: replace(page, checkpoint=page.checkpoint + more)
     assert laptops.synced("dan").replica.logs()[-1].checkpoint == laptops.org.checkpoint()
 
 
-def test_the_log_of_another_root_is_not_kept(laptops: AgentFactory) -> None:
+def test_sync_refuses_a_log_under_another_root_of_trust(laptops: AgentFactory) -> None:
     dan = laptops.open("dan", FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),)))))
     assert code_of(dan.sync) == "root.not_pinned"
     assert laptops.open("dan").sync() == laptops.org.state
 
 
-def test_who_has_pinned_a_later_root_reads_all_logs_from_the_first(laptops: AgentFactory) -> None:
+def test_an_agent_that_pinned_a_later_root_can_sync_from_the_first_log(laptops: AgentFactory) -> None:
     laptops.org.release()
     laptops.link.start_new_log()
     laptops.org.change(root=replace(ROOT, quorum=(need("root", 3),)), by="alice bob carol")
@@ -163,7 +165,7 @@ def test_an_agent_without_a_confirmed_root_only_reads(laptops: AgentFactory) -> 
     assert laptops.link.cosigned == []
 
 
-def test_a_coordinator_that_lost_its_tail_is_told_so_and_may_get_it_back(laptops: AgentFactory) -> None:
+def test_a_rolled_back_log_is_reported_and_sync_resumes_once_it_is_restored(laptops: AgentFactory) -> None:
     backup, whole = branch_of(laptops.org), laptops.org
     whole.release()
     dan, laptops.link.org = laptops.synced("dan"), backup
@@ -176,7 +178,7 @@ def test_a_coordinator_that_lost_its_tail_is_told_so_and_may_get_it_back(laptops
 
 
 @pytest.mark.parametrize("requests_on_the_other_branch", [1, 2, 3, 9])
-def test_a_second_history_is_proved_and_ends_all_signing(
+def test_a_split_view_is_saved_as_a_proof_and_stops_all_signing(
     laptops: AgentFactory, requests_on_the_other_branch: int
 ) -> None:
     one, other = laptops.org, branch_of(laptops.org)
@@ -194,7 +196,9 @@ def test_a_second_history_is_proved_and_ends_all_signing(
     assert proof in later.copy()
 
 
-def test_a_retired_key_of_the_log_proves_no_fork(laptops: AgentFactory) -> None:
+def test_a_checkpoint_signed_by_a_retired_log_key_is_not_treated_as_a_split_view(
+    laptops: AgentFactory,
+) -> None:
     thief = branch_of(laptops.org)
     laptops.org.change(log=witnessed_log(by="log/next"))
     laptops.org.log_key, honest = "log/next", laptops.org
@@ -207,7 +211,7 @@ def test_a_retired_key_of_the_log_proves_no_fork(laptops: AgentFactory) -> None:
 
 @pytest.mark.parametrize("requests_on_the_other_branch", [0, 1, 9])
 @pytest.mark.parametrize("has_noticed", [False, True])
-def test_a_new_log_is_followed_from_a_longer_or_forked_replica(
+def test_an_agent_follows_a_new_log_even_if_its_replica_is_ahead_or_diverged(
     laptops: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
 ) -> None:
     other = branch_of(laptops.org)
@@ -232,7 +236,9 @@ def test_a_new_log_that_forgets_a_revocation_is_not_followed(laptops: AgentFacto
     assert code_of(dan.sync) == "log.broken"
 
 
-def test_a_return_to_a_finished_log_is_a_loss(laptops: AgentFactory) -> None:
+def test_a_coordinator_that_serves_a_finished_log_again_is_reported_as_rolled_back(
+    laptops: AgentFactory,
+) -> None:
     old = FakeTransport(branch_of(laptops.org))
     old.org.release()
     laptops.link.start_new_log()
@@ -261,7 +267,7 @@ def test_two_processes_may_read_the_same_entries_at_once(
     assert slow.sync() == laptops.org.state
 
 
-def test_a_command_sees_one_state_while_another_process_reads_on(laptops: AgentFactory) -> None:
+def test_a_command_sees_a_consistent_state_while_another_process_syncs(laptops: AgentFactory) -> None:
     waiting = laptops.synced("dan")
     laptops.org.submit_request()
     laptops.synced("dan")

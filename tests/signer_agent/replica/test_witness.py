@@ -8,7 +8,7 @@ from tests.harness.documents import approval
 from tests.harness.in_memory_org import ROLES
 
 
-def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops: AgentFactory) -> None:
+def test_the_last_approval_is_submitted_and_witnessed_in_four_rpcs(laptops: AgentFactory) -> None:
     org = laptops.org
     asked = org.approve(org.submit_request(), "alice")
     carol = laptops.synced("carol")
@@ -19,7 +19,9 @@ def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops
     assert org.ceremony_state_of(asked).is_witnessed
 
 
-def test_nothing_is_cosigned_that_helps_nobody(laptops: AgentFactory) -> None:
+def test_an_agent_cosigns_only_as_a_witness_and_only_when_a_cosignature_is_needed(
+    laptops: AgentFactory,
+) -> None:
     laptops.synced("dan")
     assert laptops.link.cosigned == []
     laptops.synced("alice")
@@ -65,7 +67,9 @@ def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
     assert bool(alice.replica.split_view_proofs()) == (code == "log.fork")
 
 
-def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: AgentFactory) -> None:
+def test_a_witness_that_lost_its_replica_still_cosigns_the_same_history_and_a_new_log(
+    laptops: AgentFactory,
+) -> None:
     alice = without_replica(laptops, laptops.synced("alice"))
     laptops.org.release(witness="")
     alice.sync()
@@ -74,13 +78,15 @@ def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: AgentFactory
     assert len(laptops.link.cosigned) == 3
 
 
-def test_a_witness_that_cannot_read_what_it_cosigned_does_not_start_afresh(laptops: AgentFactory) -> None:
+def test_a_witness_with_a_damaged_record_of_its_last_cosignature_refuses_to_cosign(
+    laptops: AgentFactory,
+) -> None:
     laptops.home("alice").cosigned_file.write_bytes(b"")
     assert code_of(laptops.open("alice").sync) == "home.damaged"
     assert laptops.link.cosigned == []
 
 
-def test_a_forked_agent_cosigns_neither_history(laptops: AgentFactory) -> None:
+def test_a_witness_that_saw_a_split_view_cosigns_neither_history(laptops: AgentFactory) -> None:
     one, other = laptops.org, branch_of(laptops.org)
     one.release(witness="")
     other.release("2.0", witness="")

@@ -24,7 +24,9 @@ def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
     return watch, look
 
 
-def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: AgentFactory) -> None:
+def test_the_agent_reports_a_pending_request_once_then_its_outcome_and_caches_attachments(
+    laptops: AgentFactory,
+) -> None:
     org, reason = laptops.org, Attachment.of(b"looks good", salt=bytes(16))
     asked, (watch, look) = org.submit_request(), watching(laptops.open("dan"))
     assert "quorumseal approve widget@1.0 --home" in look()
@@ -48,7 +50,9 @@ def test_receipts_do_not_repeat_the_status_of_a_release(laptops: AgentFactory) -
     assert "is approved" not in look()
 
 
-def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFactory) -> None:
+def test_a_member_who_is_not_an_approver_is_told_of_a_break_glass_request_and_a_new_policy(
+    laptops: AgentFactory,
+) -> None:
     _, look = watching(laptops.open("rita"))
     look()
     asked = laptops.org.submit_request("alice", "break-glass")
@@ -59,13 +63,13 @@ def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFact
     assert "A new policy is now active" in look()
 
 
-def test_a_proposal_is_named_to_those_whom_it_awaits(laptops: AgentFactory) -> None:
+def test_a_proposal_is_reported_only_to_administrators_who_have_not_signed_it(laptops: AgentFactory) -> None:
     laptops.link.proposals = [laptops.org.propose("alice")]
     told = [name for name in ("alice", "bob", "dan") if "policy sign" in watching(laptops.open(name))[1]()]
     assert told == ["bob"]
 
 
-def test_a_proposal_that_policy_sign_would_not_show_is_named_to_nobody(laptops: AgentFactory) -> None:
+def test_a_stale_or_unsigned_proposal_is_not_reported(laptops: AgentFactory) -> None:
     org = laptops.org
     laptops.link.proposals = [org.propose("alice", history=()), org.propose("", org.state.root)]
     assert "policy sign" not in watching(laptops.open("bob"))[1]()

@@ -77,7 +77,7 @@ def ratification(org: InMemoryOrg) -> Request:
     ("builds", "is_approved"),
     [((GOOD,), True), ((b"evil",), False), ((None,), False), ((None, GOOD, GOOD), True)],
 )
-def test_a_machine_approves_only_the_bytes_in_its_own_directory(
+def test_a_machine_signer_approves_only_files_that_match_its_own_build(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, builds: tuple[bytes | None, ...], is_approved: bool
 ) -> None:
     monkeypatch.setattr(auto_approval, "MIN_PAUSE_SECONDS", 0)
@@ -87,7 +87,9 @@ def test_a_machine_approves_only_the_bytes_in_its_own_directory(
 
 
 @pytest.mark.parametrize("built_in", ["widget@0.9", "gadget@1.0", ""])
-def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, built_in: str) -> None:
+def test_a_machine_signer_does_not_use_the_build_of_another_version_or_product(
+    tmp_path: Path, built_in: str
+) -> None:
     """The requester chooses the file names, and a consumer sees ``gadget@1.0/NAME`` as just ``NAME``."""
     artifacts = (subject(str(Path(built_in, ARTIFACT)), GOOD),)
     assert not approves(
@@ -98,13 +100,13 @@ def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, 
 @pytest.mark.parametrize(
     "ask", [revocation, ratification, lambda org: org.submit_request("bob", waivers=names("scan"))]
 )
-def test_it_leaves_all_that_is_not_plain_to_people(
+def test_revocations_ratifications_and_requests_with_waivers_are_not_approved_automatically(
     tmp_path: Path, ask: Callable[[InMemoryOrg], Request]
 ) -> None:
     assert not approves(tmp_path, ask)
 
 
-def test_it_states_no_check_that_it_has_not_made(tmp_path: Path) -> None:
+def test_a_request_that_needs_a_check_that_the_agent_did_not_run_is_not_approved(tmp_path: Path) -> None:
     assert not approves(tmp_path, release, checks="scan")
 
 
@@ -113,6 +115,8 @@ def test_a_persons_agent_never_approves_by_itself(tmp_path: Path) -> None:
 
 
 @pytest.mark.inspected
-def test_an_inspector_that_gives_no_answer_stops_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_inspector_prevents_automatic_approval(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "missing")
     assert not approves(tmp_path, release)

@@ -38,7 +38,7 @@ FAULTS: dict[str, Callable[[AgentFactory], object]] = {
 
 
 @pytest.mark.parametrize("says", FAULTS)
-def test_each_fault_is_named_and_the_rest_is_examined(
+def test_doctor_reports_each_fault_and_still_runs_the_remaining_checks(
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch, says: str
 ) -> None:
     monkeypatch.setattr(grpc_client, "connect", lambda *_, **__: laptops.link)

@@ -14,7 +14,7 @@ def read_until(process: subprocess.Popen[str], words: str) -> None:
 
 
 @pytest.mark.slow
-def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: ProcessOrg) -> None:
+def test_agent_run_needs_no_signing_key_survives_an_outage_and_exits_on_sigterm(team: ProcessOrg) -> None:
     team.create_organization()
     for file in (team.computer("carol") / ".quorumseal").glob("*.key"):
         if file.name != "agent.key":
