@@ -22,7 +22,7 @@ from auditor.log_verification.split_views import (
 )
 from auditor.log_verification.temporary_store import open_temporary_store
 from auditor.pack import read_manifest, read_pack
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, format_timestamp
 from quorumseal.kernel.root_chain import open_chain
@@ -31,7 +31,6 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.trust_context import read_trust_file
-from signer_agent.agent import add_agent_options
 from signer_agent.context import AgentContext, open_context
 
 

@@ -5,10 +5,9 @@ The agent holds the signer's keys and keeps a verified copy of the whole transpa
 It shows a person what they are about to sign, and it signs only what it has shown. The agent does not trust
 the coordinator, so the status of a release always comes from the replica.
 
-Commands start by opening an ``Agent`` (see ``agent``). That object combines the agent home directory
-(``home``), the replica (``replica``), and a connection to the coordinator. On an air-gapped computer,
-``offline_transport`` replaces the connection with transfer files, and a connected agent exports and submits
-those files with ``offline_transfer``. Services use the agent through ``context``.
+Commands start by opening an ``Agent`` (see ``agent`` and ``startup``). That object combines the agent home
+directory (``home``), the replica (``replica``), and a connection to the coordinator. On an air-gapped
+computer, ``air_gap`` replaces the connection with transfer files. Services use the agent through ``context``.
 
 The commands are grouped by task. ``requests`` creates and manages requests, ``decisions`` approves and
 rejects them, ``releases`` shows and downloads the results, and ``organization`` manages members, keys, and

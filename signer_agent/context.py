@@ -17,8 +17,9 @@ from quorumseal.rpc.artifact_transfer import download_artifact
 from quorumseal.rpc.transfer_files import Item
 from quorumseal.rpc.transport import CoordinatorTimeBudget
 from quorumseal.statements.attachments import Attachment
-from signer_agent.agent import Agent, open_agent
+from signer_agent.agent import Agent
 from signer_agent.replica.errors import explain
+from signer_agent.startup import open_agent
 
 
 class AgentContext:
@@ -48,7 +49,7 @@ class AgentContext:
     @property
     def pinned(self) -> str:
         """The digest of the root of trust that the agent's owner has confirmed."""
-        return self._agent.trust.root
+        return self._agent.require_trust().root
 
     @property
     def name(self) -> str:

@@ -10,7 +10,7 @@ from typing import Final
 
 from quorumseal.cli.command_table import load_doctor_checks
 from quorumseal.cli.doctor_results import DiagnosticResult, result_from_error
-from quorumseal.cli.options import HomeOption
+from quorumseal.cli.options import HomeOption, add_home_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, missing_extra_error
 from quorumseal.frozen import Frozen, plain
 from quorumseal.platforms.support import check_unix
@@ -59,7 +59,7 @@ class Options(HomeOption):
 
 def add_arguments(parser: ArgumentParser) -> None:
     target = parser.add_mutually_exclusive_group()
-    target.add_argument("--home", metavar="DIR", help="check the agent in this agent home directory")
+    add_home_option(target)
     target.add_argument("--data-dir", metavar="DIR", help="check the coordinator in this data directory")
 
 

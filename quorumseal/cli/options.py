@@ -2,7 +2,7 @@
 """Command-line options and argument parsers that several commands share."""
 
 import re
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser, ArgumentTypeError, _ActionsContainer
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -40,6 +40,18 @@ class AgentOptions(HomeOption):
 
     source: str | None
     out: str | None
+
+
+def add_home_option(parser: _ActionsContainer) -> None:
+    """Add the ``--home`` option to a command, or to a group of its options."""
+    parser.add_argument("--home", metavar="DIR", help="the agent home directory (default: ~/.quorumseal)")
+
+
+def add_agent_options(parser: ArgumentParser) -> None:
+    """Add ``--home``, and the ``--from`` and ``--out`` options that air-gapped signers use."""
+    add_home_option(parser)
+    parser.add_argument("--from", dest="source", metavar="FILE", help="air-gapped: read this log export")
+    parser.add_argument("--out", metavar="FILE", help="air-gapped: add what you sign to this transfer file")
 
 
 class AtOption:

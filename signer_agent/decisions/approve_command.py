@@ -4,11 +4,10 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_review
-from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.last_reviewed import check_is_last_reviewed, forget_reviewed, remember_reviewed
 from signer_agent.releases.release_argument import (

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from typing import Final, NamedTuple
 
-from quorumseal.cli.options import AgentOptions, read_name
+from quorumseal.cli.options import AgentOptions, add_agent_options, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.policy.proposal_review import blocked_signers_of
@@ -23,7 +23,6 @@ from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import ratification_text
-from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, request_option
 from signer_agent.signing.pending_proposals import open_proposals
@@ -77,7 +76,9 @@ def run(options: Options) -> int:
                 "to_resume": [ceremony.release for ceremony in to_resume],
                 "to_renew": [ceremony.release for ceremony in to_renew],
             }
-            print_json({"releases": plain(records), "more": has_more, "current": context.is_current, **again})
+            print_json(
+                {"releases": plain(records), "more": has_more, "current": context.agent.is_current, **again}
+            )
         else:
             duties = [*_duties(context, emergencies, to_sign)]
             _draw(

@@ -4,7 +4,7 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions, DiffOptions, add_diff_options
+from quorumseal.cli.options import AgentOptions, DiffOptions, add_agent_options, add_diff_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.record.severity import Severity
@@ -12,7 +12,6 @@ from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_next_steps, draw_review
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.last_reviewed import remember_reviewed
 from signer_agent.releases.release_argument import (

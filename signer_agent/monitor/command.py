@@ -11,7 +11,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions, home_option
+from quorumseal.cli.options import AgentOptions, add_home_option, home_option
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, FormatError, UserFacingError
 from quorumseal.frozen import plain
@@ -83,7 +83,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--all", action="store_true", help="list every item and its approval")
     add("--csv", action="store_true", help="print that list as CSV")
     add_yes_option(parser)
-    add("--home", metavar="DIR", help="the agent home directory (default: ~/.quorumseal)")
+    add_home_option(parser)
     parser.set_defaults(source=None, out=None)
 
 

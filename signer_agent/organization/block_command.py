@@ -8,7 +8,7 @@ keys until the administrators sign a policy that revokes them.
 from argparse import ArgumentParser
 from collections.abc import Sequence
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.quorum import count_seats
@@ -26,9 +26,10 @@ from quorumseal.statements.notes import KeyBlock
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.organization.screens import TRANSFER_HINT, code_as_argument, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
+from signer_agent.startup import open_agent
 
 ABOUT = """\
 Block a signer's keys, so that the coordinator rejects them immediately.

@@ -3,7 +3,7 @@
 
 from argparse import ArgumentParser
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import replace
 from quorumseal.messages.policy_changes import changes_to_json
@@ -20,7 +20,7 @@ from quorumseal.policy.proposal_review import review_change
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
 from signer_agent.organization.proposals import read_policy_context
@@ -32,6 +32,7 @@ from signer_agent.organization.shipped_changes import (
     shipped_of,
 )
 from signer_agent.signing.statements import now
+from signer_agent.startup import open_agent
 
 ABOUT = """\
 Check a policy.toml file, and show its changes and warnings. Nothing is signed.

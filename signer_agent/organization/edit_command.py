@@ -7,7 +7,7 @@ from argparse import ArgumentParser, ArgumentTypeError
 from contextlib import suppress
 from datetime import datetime
 
-from quorumseal.cli.options import AgentOptions, read_name
+from quorumseal.cli.options import AgentOptions, add_agent_options, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
@@ -25,11 +25,12 @@ from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.organization import proposals
 from signer_agent.organization.shipped_changes import digest_of_list, upload_again
 from signer_agent.replica.errors import explain
 from signer_agent.signing.statements import now
+from signer_agent.startup import open_agent
 
 ABOUT = """\
 Propose and sign a change to the policy. The other administrators then sign it

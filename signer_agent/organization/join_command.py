@@ -11,7 +11,7 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.policy import Action
@@ -25,7 +25,7 @@ from quorumseal.rpc.invitations import Invitation, read_invitation
 from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
 from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
@@ -34,6 +34,7 @@ from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
 from signer_agent.signing.pending_proposals import open_proposals
+from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
 Join an organization with the invitation that its operator sent you.

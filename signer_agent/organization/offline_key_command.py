@@ -8,7 +8,7 @@ administrator writes its public key into ``policy.toml`` instead, and the others
 from argparse import ArgumentParser
 from pathlib import Path
 
-from quorumseal.cli.options import CommandOptions
+from quorumseal.cli.options import CommandOptions, add_home_option
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
@@ -17,7 +17,6 @@ from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_file_writer import write_offline_keys
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
-from signer_agent.agent import add_home_option
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.key_selection import KeyOptions, make_key
 from signer_agent.organization.screens import open_screen

@@ -10,7 +10,7 @@ authenticates the agent's calls and decrypts its share of a threshold key, so no
 from argparse import ArgumentParser
 from pathlib import Path
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
@@ -30,7 +30,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.organization.key_selection import (
     ChosenKey,
     KeyOptions,
@@ -40,6 +40,7 @@ from signer_agent.organization.key_selection import (
     sign_enrollment,
 )
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
+from signer_agent.startup import open_agent
 
 ABOUT = """\
 Replace your signing key, or add a spare key.

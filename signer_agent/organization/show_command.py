@@ -4,7 +4,7 @@
 import sys
 from argparse import ArgumentParser
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
@@ -31,7 +31,7 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.trust_context import saved_status_path
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.home.home import trust_text
 from signer_agent.organization.proposals import name_of, open_enrollments
 from signer_agent.organization.screens import (
@@ -44,6 +44,7 @@ from signer_agent.organization.screens import (
 from signer_agent.releases.bundle_download import fetch_published
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
+from signer_agent.startup import open_agent
 
 ABOUT = "Show the current policy, its verification code, and any pending proposals."
 _TRUST_HELP = (
@@ -134,8 +135,8 @@ def _current_trust(agent: Agent) -> TrustFile:
             command=agent.home.command("policy show"),
         )
     # Unreadable settings are an error, because the trust file could otherwise lose its status_url unnoticed.
-    status_url = require_readable(state.settings).status_url or agent.trust.status_url
-    trust = replace(agent.trust, status_url=status_url, post_quantum_required=None)
+    status_url = require_readable(state.settings).status_url or agent.require_trust().status_url
+    trust = replace(agent.require_trust(), status_url=status_url, post_quantum_required=None)
     return replace(trust, root=state.root.digest, oldest_policy=state.policy.digest)
 
 

@@ -3,7 +3,7 @@
 
 from argparse import ArgumentParser
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.messages.formatting import all_of
@@ -24,12 +24,13 @@ from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.organization import proposals
 from signer_agent.organization.screens import open_screen
 from signer_agent.organization.shipped_changes import add_shipped_option, digest_of_list
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
+from signer_agent.startup import open_agent
 
 ABOUT = """\
 Review and sign a proposed change to the policy.

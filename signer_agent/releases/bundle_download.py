@@ -37,7 +37,7 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
     # The status file can be newer than the local log. Sync again to check that it is from the same log.
     since = agent.sync()
     try:
-        status = open_status(published.status, agent.trust)
+        status = open_status(published.status, agent.require_trust())
         check_status(status, known, since, agent.history)
         if ceremony is not None:
             _check_bundle(agent, published.bundle, ceremony, status)
@@ -55,8 +55,6 @@ def try_save_status_file(agent: Agent) -> str | None:
 
     Errors are ignored, because the statement that the command signed takes effect without this download.
     """
-    if agent.is_air_gapped:
-        return None
     with suppress(QuorumsealError):
         policy, path = agent.state.policy.digest, str(agent.home.directory / STATUS_NAME)
         published, status = fetch_published(agent, None)
@@ -112,5 +110,5 @@ def _check_bundle(agent: Agent, bundle: bytes, ceremony: CeremonyState, status: 
         version=request.version,
         allow_break_glass=True,
     )
-    release = verify(bundle, replace(agent.trust, status_url=None), inputs, status=status, at=now())
+    release = verify(bundle, replace(agent.require_trust(), status_url=None), inputs, status=status, at=now())
     require(release.commit.entry == ceremony.chain[-1].entry, "log.fork")

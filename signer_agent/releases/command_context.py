@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain, replace
@@ -20,7 +20,7 @@ from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
     ReleaseId,
@@ -30,6 +30,7 @@ from signer_agent.releases.release_argument import (
     select_only_request,
 )
 from signer_agent.signing.confirmations import await_confirmations
+from signer_agent.startup import open_agent
 
 STATE_CODES: Final = {
     ReleaseState.WAITING: "release.waiting",
@@ -77,11 +78,6 @@ class CommandContext:
     def viewer(self) -> Viewer:
         """The user, with what the suggested commands need to know about the current policy."""
         return replace(self._viewer, status_url=status_url_of(self.agent.state.policy))
-
-    @property
-    def is_current(self) -> bool:
-        """Whether the agent's copy of the log has just been synchronized with the coordinator."""
-        return self.agent.sync_error is None and not self.agent.is_air_gapped
 
     def command(self, arguments: str) -> str:
         """Return a complete command to suggest, including options such as ``--home`` that the user gave."""
@@ -147,7 +143,7 @@ class CommandContext:
         record = self.record(release) if is_known else None
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)
-        if record is not None and record.is_stopped and self.is_current:
+        if record is not None and record.is_stopped and self.agent.is_current:
             await_confirmations(self.agent, self.screen)
         if self.as_json:
             unconfirmed = [pending.publisher for pending in self.agent.state.unconfirmed]

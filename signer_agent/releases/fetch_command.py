@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorumseal.artifacts.sidecars import write_sidecars
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
@@ -23,13 +23,13 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import verdict_line
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
-from signer_agent.agent import add_agent_options, open_agent
-from signer_agent.offline_transfer import write_log_export
+from signer_agent.air_gap.transfer import write_log_export
 from signer_agent.releases.bundle_download import STATUS_NAME, fetch_published
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.releases.release_history import approved_releases
 from signer_agent.signing.statements import now
+from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
 Download a release's bundle and the status file, which your users need to
@@ -89,7 +89,12 @@ def _fetch_log(context: CommandContext, path: str) -> None:
     state, name = context.agent.replica.state, shell_quote(os.path.basename(path))
     if context.as_json:
         print_json(
-            {"done": True, "log": path, "entries": state.size if state else 0, "current": context.is_current}
+            {
+                "done": True,
+                "log": path,
+                "entries": state.size if state else 0,
+                "current": context.agent.is_current,
+            }
         )
         return
     screen, label = context.screen, "Copy the file to the air-gapped computer, and run this command there:"
@@ -209,7 +214,7 @@ def _verify_command(
     arguments += ["--trust", str(agent.home.trust_file)]
     arguments += ["--product", ceremony.request.product, "--version", ceremony.request.version]
     is_same_directory = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
-    if not is_same_directory or agent.trust.status_url:
+    if not is_same_directory or agent.require_trust().status_url:
         arguments += ["--bundle", bundle, "--status", status]
     if ceremony.request.action is Action.BREAK_GLASS:
         arguments.append("--allow-break-glass")

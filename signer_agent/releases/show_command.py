@@ -4,12 +4,11 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
-from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
 
@@ -36,7 +35,7 @@ def run(options: Options) -> int:
     with open_context(options, needs_coordinator=False) as context:
         record = context.record(options.release)
         if context.as_json:
-            print_json({"record": plain(record), "current": context.is_current})
+            print_json({"record": plain(record), "current": context.agent.is_current})
         else:
             draw_record(context.screen, record, context.viewer, explain=options.explain)
     return ExitCode.DONE

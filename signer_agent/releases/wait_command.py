@@ -8,15 +8,15 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, QuorumsealError, exit_code_of
 from quorumseal.frozen import plain
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
-from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
+from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
 Wait until all open requests for a release have been decided. If you are a

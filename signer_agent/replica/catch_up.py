@@ -93,7 +93,8 @@ def catch_up(
 def _open_draft(replica: Replica) -> Replica:
     """Return a private view that includes the draft. Its state is not authenticated by a checkpoint."""
     draft = Replica(replica.database)
-    _ = draft.refresh("draft") or draft.refresh()
+    if draft.refresh("draft") is None:
+        draft.refresh()
     return draft
 
 

@@ -5,7 +5,7 @@ from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.artifacts.local_copies import find_artifacts
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.tally import count
@@ -17,7 +17,6 @@ from quorumseal.statements.notes import GoAhead
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
-from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
 from signer_agent.releases.release_history import approved_releases

@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import Final
 
 from quorumseal.cli.deadline_option import add_deadline_option
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import FormatError
 from quorumseal.frozen import plain, replace
@@ -32,7 +32,7 @@ from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
-from signer_agent.agent import Agent, add_agent_options
+from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId, describe_request
 from signer_agent.releases.suggestions import suggesting
@@ -114,12 +114,10 @@ def submit_request(
     if earlier is None:
         with suggesting(agent, params.release):
             check_draft(agent, request)
-    elif not agent.is_air_gapped and earlier.digest not in agent.state.open_ceremonies:
+    elif earlier.digest not in agent.state.open_ceremonies:
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
-        for unsent in agent.outbox.unlogged():
-            if unsent.statement == earlier:
-                agent.send(unsent.envelope, ())
+        agent.resend(earlier)
     approves = (
         not no_approve and can_approve_own_request(agent, request) and not approved_roles(agent, request)
     )

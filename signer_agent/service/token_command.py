@@ -4,13 +4,12 @@
 from argparse import ArgumentParser
 from datetime import UTC, datetime
 
-from quorumseal.cli.options import HomeOption
+from quorumseal.cli.options import HomeOption, add_home_option
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.keys.key_loader import open_unencrypted_key
 from quorumseal.rpc.auth_tokens import TOKEN_LIFETIME, AuthToken
 from quorumseal.terminal.screen import print_json
-from signer_agent.agent import add_home_option
 from signer_agent.home.home import AgentHome
 
 ABOUT = """\

@@ -29,6 +29,8 @@ from quorumseal.rpc.transport import (
 from quorumseal.rules.proposals import Proposal, sign_proposal
 from quorumseal.statements.attachments import Attachment
 from signer_agent.agent import Agent
+from signer_agent.air_gap.agent import AirGappedAgent
+from signer_agent.air_gap.transport import OfflineTransport
 from signer_agent.home.home import AgentHome, AgentSettings
 from tests.harness.documents import HOUR
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
@@ -207,6 +209,8 @@ class AgentFactory:
 
     def open(self, name: str, transport: Transport | None = None) -> Agent:
         """Open a new agent on the member's home directory, as a newly started process would."""
+        if isinstance(transport, OfflineTransport):
+            return self._stack.enter_context(AirGappedAgent(self.home(name), transport))
         return self._stack.enter_context(Agent(self.home(name), transport or self.link))
 
     def synced(self, name: str) -> Agent:

@@ -6,7 +6,7 @@ import time
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions, read_name
+from quorumseal.cli.options import AgentOptions, add_agent_options, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
@@ -33,7 +33,6 @@ from quorumseal.statements.policy_settings import (
     KeyShareHolders,
 )
 from quorumseal.terminal.screen import Screen
-from signer_agent.agent import add_agent_options
 from signer_agent.context import AgentContext, open_context
 from signer_agent.organization.edit_command import propose_policy
 

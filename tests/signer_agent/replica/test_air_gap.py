@@ -9,8 +9,8 @@ from quorumseal.rpc.transfer_files import SignedItem, SplitViewProof, read_trans
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes
 from signer_agent.agent import Agent
-from signer_agent.offline_transfer import submit_transfer, write_log_export
-from signer_agent.offline_transport import OfflineTransport
+from signer_agent.air_gap.transfer import submit_transfer, write_log_export
+from signer_agent.air_gap.transport import OfflineTransport
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import approval, sign
 from tests.harness.in_memory_org import ROLES

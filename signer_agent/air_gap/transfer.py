@@ -2,7 +2,7 @@
 """The online half of air-gapped signing: exports the log, and submits what was signed offline.
 
 These functions run on an agent that is connected to the coordinator. The air-gapped agent reads and writes
-the same transfer files through ``offline_transport``.
+the same transfer files through ``transport``.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The agent of an air-gapped computer."""
+
+from datetime import UTC, datetime
+
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.statements import Statement
+from quorumseal.proofs.signatures.keys import PrivateKey
+from signer_agent.agent import Agent
+from signer_agent.air_gap.transport import OfflineTransport
+from signer_agent.home.home import AgentHome
+from signer_agent.replica.outbox import OutboxItem
+
+
+class AirGappedAgent(Agent):
+    """An agent that reads the log from one transfer file, and writes what it signs to another.
+
+    The differences from a connected agent have two causes. The log export is a snapshot of unknown age, and
+    nothing that the agent sends reaches the log before the command ends.
+    """
+
+    is_air_gapped = True
+
+    def __init__(self, home: AgentHome, transport: OfflineTransport) -> None:
+        super().__init__(home, transport)
+        self._files = transport
+
+    @property
+    def is_current(self) -> bool:
+        return False
+
+    def open_signing_key(self) -> PrivateKey:
+        self._files.read_output_file()  # Validate --out before prompting for a passphrase.
+        return super().open_signing_key()
+
+    def statements_in_transit(self) -> list[Statement]:
+        return [item.statement for item in self.outbox.unlogged()]
+
+    def resend(self, statement: Statement) -> None:
+        """Do nothing, because there would be no response from which to learn anything."""
+
+    def _read(self, wait_seconds: float = 0) -> None:
+        try:
+            super()._read(wait_seconds)
+        except UserFacingError as error:
+            if error.code != "log.behind":  # It is normal for a snapshot to be older than the replica.
+                raise
+
+    def _report_last_checkpoint(self) -> None:
+        """Do nothing, because the conflicting log came from a file, and not from the coordinator."""
+
+    def _is_overdue(self, due: datetime) -> bool:
+        # A transfer file shows nothing about the time after it was written.
+        return due <= self._require_main_state().witness_state.at
+
+    def _resend_and_cosign(self) -> None:
+        if self._files.out is not None:
+            self.outbox.resend(self._require_main_state(), self.transport, at=datetime.now(UTC))
+            self._cosign()
+
+    def _cosign(self) -> None:
+        if self.settings.offline_keys and not self.settings.agent_key.exists():
+            return  # This computer only holds an offline key. The witness is the owner's laptop.
+        super()._cosign()
+
+    def _send_cosignature(self, note: bytes) -> None:
+        self.transport.cosign(note)
+
+    def _confirm_logged(self, item: OutboxItem) -> None:
+        """Do nothing, because the statement is logged only after someone submits the transfer file."""
