@@ -6,7 +6,7 @@ from typing import Final
 
 from quorumseal.kernel.policy import Action
 from signer_agent.releases.release_argument import add_release_argument
-from signer_agent.requests.request_command import ReleaseRequestOptions, add_release_options, request_release
+from signer_agent.requests.release_request import ReleaseRequestOptions, add_release_options, request_release
 from signer_agent.requests.submission import add_request_options
 
 ABOUT: Final = """\

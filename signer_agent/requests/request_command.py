@@ -1,40 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal request``, which requests a release. ``break-glass`` reuses most of this module."""
+"""Implements ``quorumseal request``, which has three modes.
 
-import os
-import re
-from argparse import ArgumentParser, ArgumentTypeError
-from collections import Counter
-from collections.abc import Sequence
-from functools import partial
+By default, a signer requests one release. With ``--reapprove``, a signer repeats earlier requests. With
+``--as-job``, a CI job requests a release. The last two modes declare the arguments that they accept, and
+refuse all others, so that a new option is never silently ignored.
+"""
+
+from argparse import ArgumentParser
+from collections.abc import Callable
 from typing import Final
 
-from quorumseal.artifacts.digests import hash_files
-from quorumseal.artifacts.local_copies import HashedFile
-from quorumseal.cli.options import read_name
-from quorumseal.errors import ExitCode, UserFacingError, require
-from quorumseal.frozen import replace
-from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.cli.options import CommandOptions, add_home_option, read_name
+from quorumseal.cli.prompts import add_yes_option
+from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.kernel.policy import Action
-from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
-from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
-from quorumseal.statements.file_names import check_names
-from quorumseal.statements.notes import find_ticket, request_notes, require_readable
-from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.untrusted_text import quote_untrusted_name
-from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
-from signer_agent.releases.release_history import approved_releases
-from signer_agent.releases.suggestions import suggest_release
-from signer_agent.requests.drafts import RequestParams
-from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
+from signer_agent.releases.command_context import open_context
+from signer_agent.releases.release_argument import add_release_argument
+from signer_agent.requests.release_request import (
+    ReleaseRequestOptions,
+    add_content_options,
+    add_no_upload_option,
+    add_release_options,
+    collect_artifacts,
+    request_release,
+    select_uploads,
+)
+from signer_agent.requests.submission import (
+    add_no_approve_option,
+    add_request_options,
+    add_signing_options,
+    add_ticket_option,
+)
 from signer_agent.review.approval import ApprovalOptions
-from signer_agent.review.evidence import assign_file_names, gather_evidence
+from signer_agent.review.evidence import gather_evidence
 from signer_agent.review.local_artifacts import (
-    ArtifactSources,
-    LocalArtifacts,
     check_approvable,
-    gather_files,
 )
 from signer_agent.review.review import private_directory
 
@@ -54,18 +54,7 @@ To resume your requests after a policy change, or to request reapproval of
 releases that became invalid because a key was revoked:
 
   quorumseal request --reapprove"""
-
-
-class ReleaseRequestOptions(NewRequestOptions):
-    """The options that ``quorumseal request`` and ``quorumseal break-glass`` share."""
-
-    release: ReleaseId | None
-    files: list[str]
-    image: list[str]
-    evidence: list[str]
-    download: str | None
-    no_upload: bool
-    waive: list[str]
+_REASON_HELP: Final = "a description for the approvers"
 
 
 class Options(ReleaseRequestOptions):
@@ -79,39 +68,49 @@ class Options(ReleaseRequestOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
+    """Declare the arguments of a signer's new request, and the options that select the other two modes."""
     add_release_argument(parser, optional=True)
     add_release_options(parser)
     add = parser.add_argument
     add("--lift", action="store_true", help="lift the revocations and holds that apply to this release")
     add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine signer, act for NAME")
-    add("--reapprove", action="store_true", help="repeat all interrupted requests and invalidated releases")
-    add("--as-job", metavar="ADDRESS", help="in CI, send the request to ADDRESS with the job's OIDC token")
-    add(
-        "--print-audience",
-        action="store_true",
-        help="print the audience that the job's token needs, and exit",
-    )
-    add_request_options(parser, reason_help="a description for the approvers", requires_reason=False)
-
-
-def add_release_options(parser: ArgumentParser) -> None:
-    """Add the arguments that describe a release's contents, which ``request`` and ``break-glass`` share."""
-    add, add_list = parser.add_argument, partial(parser.add_argument, action="append", default=[])
-    add("files", nargs="*", metavar="FILE", help="a release file, or a directory of release files")
-    add_list("--image", metavar="IMAGE", help="include a container image that you have already pushed")
-    add_list("--evidence", metavar="FILE", help="attach a file as evidence, such as a test report")
-    add("--download", type=_read_url, metavar="URL", help="a base URL where approvers can download the files")
-    add("--no-upload", action="store_true", help="do not upload the files to the coordinator")
-    add_list("--waive", type=read_name, metavar="CHECK", help="request approval without this required check")
+    _add_reapprove_option(parser)
+    _add_as_job_options(parser)
+    add_request_options(parser, reason_help=_REASON_HELP, requires_reason=False)
 
 
 def run(options: Options) -> int:
     if options.as_job is not None or options.print_audience:
         return _request_as_job(options)
-    if not options.reapprove:
-        return request_release(options, Action.RELEASE, lift=options.lift, person=options.person)
-    single = options.release, options.evidence, options.download, options.waive, options.lift
-    if any(single) or options.supersede or options.person or options.image or options.ticket:
+    if options.reapprove:
+        return _request_reapproval(options)
+    return request_release(options, Action.RELEASE, lift=options.lift, person=options.person)
+
+
+def _has_other_options(options: Options, add_mode_arguments: Callable[[ArgumentParser], None]) -> bool:
+    """Return whether the user gave an argument that a mode does not declare."""
+    parser = ArgumentParser()
+    add_mode_arguments(parser)
+    declared = {*vars(parser.parse_args([])), *CommandOptions.__annotations__}
+    return any(value for name, value in vars(options).items() if name not in declared)
+
+
+# Repeating earlier requests
+
+
+def _add_reapprove_option(parser: ArgumentParser) -> None:
+    about = "repeat all interrupted requests and invalidated releases"
+    parser.add_argument("--reapprove", action="store_true", help=about)
+
+
+def _add_reapproval_arguments(parser: ArgumentParser) -> None:
+    _add_reapprove_option(parser)
+    add_signing_options(parser, reason_help=_REASON_HELP, requires_reason=False)
+    add_no_upload_option(parser)  # This is harmless, because a repeated request never uploads files.
+
+
+def _request_reapproval(options: Options) -> int:
+    if _has_other_options(options, _add_reapproval_arguments):
         reason = "--reapprove repeats each request unchanged, so it does not accept details of a release"
         raise UserFacingError("usage.arguments", reason, "Omit the release and the options that describe it.")
     from signer_agent.requests.reapproval import request_again
@@ -122,61 +121,34 @@ def run(options: Options) -> int:
         )
 
 
-def request_release(
-    options: ReleaseRequestOptions, action: Action, *, lift: bool = False, person: str | None = None
-) -> int:
-    """Request a regular or break-glass release, and return the command's exit code.
-
-    If the user specified no files or images, the request reuses those of an earlier request for the version.
-    """
-    release = options.release or parse_release("")
-    with open_context(options) as context, private_directory() as directory:
-        download, uploads = options.download, {}
-        if options.files or options.image:
-            files, artifacts = _collect_artifacts(options)
-            uploads = {} if context.agent.is_air_gapped else _select_uploads(options, files)
-        else:
-            earlier = _find_earlier_request(context, release).request
-            artifacts = earlier.artifacts
-            download = download or require_readable(request_notes(earlier)).download
-            files = gather_files(earlier, None, ArtifactSources(), context.agent, directory)
-        params = RequestParams(
-            action=action,
-            release=release,
-            artifacts=artifacts,
-            deadline=options.deadline,
-            reason=options.reason,
-            ticket=options.ticket or _find_approved_ticket(context, release),
-            evidence=gather_evidence(options.evidence),
-            download=download,
-            supersede=options.supersede,
-            waivers=frozenset(options.waive),
-            lift=lift,
-            on_behalf_of=person,
-            uploads=uploads,
-        )
-        return submit_request(
-            context, params, files, ApprovalOptions.of(options), directory, no_approve=options.no_approve
-        )
+# Requesting as a CI job
 
 
-def _find_approved_ticket(context: CommandContext, release: ReleaseId) -> str | None:
-    """Return the ticket of the version's last approved release, which a ratification or reapproval keeps."""
-    approved = approved_releases(context.agent.history, release)
-    return find_ticket(approved[-1].request) if approved else None
+def _add_as_job_options(parser: ArgumentParser) -> None:
+    about = "in CI, send the request to ADDRESS with the job's OIDC token"
+    parser.add_argument("--as-job", metavar="ADDRESS", help=about)
+    about = "print the audience that the job's token needs, and exit"
+    parser.add_argument("--print-audience", action="store_true", help=about)
+
+
+def _add_job_arguments(parser: ArgumentParser) -> None:
+    _add_as_job_options(parser)
+    add_release_argument(parser, optional=True)
+    add_content_options(parser)
+    add_ticket_option(parser)
+    # These are harmless, because a job never prompts, approves, or opens an agent.
+    add_yes_option(parser)
+    add_no_approve_option(parser)
+    add_home_option(parser)
 
 
 def _request_as_job(options: Options) -> int:
-    has_more = any((
-        *(options.reapprove, options.person, options.lift, options.waive, options.reason, options.deadline),
-        *(options.supersede, options.check, options.role, options.accept_warnings),
-        *(options.source, options.out),
-    ))  # fmt: skip
+    has_more = _has_other_options(options, _add_job_arguments)
     if has_more or not (options.release and (options.files or options.image)):
         reason = "A CI job needs a release and files, and can add only --evidence, --ticket, --download, "
         reason += "or --no-upload"
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
-    files, artifacts = _collect_artifacts(options)
+    files, artifacts = collect_artifacts(options)
     check_approvable(files, None)
     from signer_agent.requests.as_job import request_as_job  # Only a CI job needs the OIDC code.
 
@@ -184,81 +156,10 @@ def _request_as_job(options: Options) -> int:
         options.release,
         artifacts,
         gather_evidence(options.evidence),
-        uploads=_select_uploads(options, files),
+        uploads=select_uploads(options, files),
         download=options.download,
         ticket=options.ticket,
         address=None if options.print_audience else options.as_job,
         as_json=options.json,
     )
     return ExitCode.DONE
-
-
-def _collect_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, tuple[Subject, ...]]:
-    files = _hash_own_files(options.files) if options.files else LocalArtifacts()
-    if options.image:
-        from signer_agent.review.images import resolve_images
-
-        files = replace(files, images=resolve_images(options.image))
-    # List the images first, because cosign displays only the first digest of an approval.
-    in_images = (artifact for image in files.images for artifact in image.requested.subjects)
-    artifacts = (*in_images, *(file.artifact for file in files.hashed))
-    _check_unique_names(artifacts)
-    return files, artifacts
-
-
-def _select_uploads(options: ReleaseRequestOptions, files: LocalArtifacts) -> dict[bytes, str]:
-    """Return the paths of the files to upload by their hashes.
-
-    Only files from the command line are ever uploaded. A command that repeats an earlier request could
-    otherwise disclose embargoed files that were first requested with ``--no-upload``.
-    """
-    uploads = {} if options.no_upload else {file.sha256: file.path for file in files.hashed}
-    require(all(os.path.getsize(path) <= MAX_FILE_BYTES for path in uploads.values()), "storage.file_size")
-    return uploads
-
-
-def _check_unique_names(artifacts: Sequence[Subject]) -> None:
-    for name, uses in Counter(subject.name for subject in artifacts).items():
-        if uses > 1:
-            reason = f"Two artifacts would have the same name, {quote_untrusted_name(name)}"
-            raise UserFacingError("usage.arguments", reason, "Use each repository once, or rename the file.")
-
-
-def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
-    named = dict(sorted(assign_file_names(paths).items()))
-    check_names([*named])
-    hashes = hash_files([*named.values()], progress_meter("Hashing"))
-    hashed = (
-        HashedFile(
-            artifact=Subject(name=name, digest=Sha256(sha256=file.sha256)),
-            path=found.path,
-            sha256=file.sha256,
-        )
-        for (name, found), file in zip(named.items(), hashes, strict=True)
-    )
-    return LocalArtifacts(hashed=tuple(hashed))
-
-
-def _find_earlier_request(context: CommandContext, release: ReleaseId) -> CeremonyState:
-    """Return the request whose files should be reused: the last approved one, or else the signer's own.
-
-    A request that a machine signer made on this person's behalf does not count as their own, because a
-    compromised machine signer could claim to act for anyone.
-    """
-    of_version = ceremonies_of(context.agent.history, *release)
-    ceremonies = [ceremony for ceremony in of_version if ceremony.request.action.releases]
-    approved = [ceremony for ceremony in ceremonies if ceremony.is_committed]
-    if known := approved or [ceremony for ceremony in ceremonies if ceremony.request.signer == context.name]:
-        return known[-1]
-    reason = f"No files were specified for {release}"
-    next_step = (
-        f"{suggest_release(context.agent, release)}List the files, or their directory, after the release."
-    )
-    raise UserFacingError("usage.arguments", reason, next_step)
-
-
-def _read_url(text: str) -> str:
-    """Validate a download URL. Requests are public, so the URL must not contain a password or a token."""
-    if not re.fullmatch(r"https?://[!-~]{1,2000}", text) or re.search(r"[?#]|://[^/]*@", text):
-        raise ArgumentTypeError("expected https://HOST/DIRECTORY, without credentials, a query, or spaces")
-    return text

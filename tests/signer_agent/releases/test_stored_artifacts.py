@@ -64,7 +64,7 @@ def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_chang
 def test_a_file_that_is_too_large_is_refused_before_anything_is_signed(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("signer_agent.requests.request_command.MAX_FILE_BYTES", 1)
+    monkeypatch.setattr("signer_agent.requests.release_request.MAX_FILE_BYTES", 1)
     assert people.refused("rita", REQUEST).code == "storage.file_size"
     people.run("rita", f"{REQUEST} --no-upload")
 

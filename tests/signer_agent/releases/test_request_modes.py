@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests which options ``request --reapprove`` and a CI job's ``request`` accept."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.cli.main import main
+
+CONTENTS = ["--evidence file", "--download https://acme.example/files", "--ticket T-1"]
+EXCEPTIONS = ["--waive tests", "--lift", "--for bob", "--supersede"]
+SIGNING = ["--deadline 2d", "--reason why", "--check tests", "--role qa", "--accept-warnings lift"]
+AIR_GAP = ["--from log", "--out signed"]
+HARMLESS = ["--yes", "--no-approve", "--no-upload", "--home home", "--json"]
+OPTIONS = [*CONTENTS, *EXCEPTIONS, *SIGNING, *AIR_GAP, *HARMLESS]
+
+
+@pytest.fixture(autouse=True)
+def directory_without_agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("QUORUMSEAL_HOME", str(tmp_path))
+    Path("file").write_text("widget")
+
+
+@pytest.mark.parametrize("option", [*OPTIONS, "widget@1.0", "--image acme.example/widget:1"])
+def test_reapprove_refuses_only_options_that_describe_a_release(
+    option: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(f"request --reapprove {option}".split()) == 2
+    is_accepted = option in (*SIGNING, *AIR_GAP, *HARMLESS)
+    assert ("No agent is set up" if is_accepted else "repeats each request") in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("option", [*OPTIONS, "--reapprove"])
+def test_ci_job_request_refuses_only_options_that_need_a_signer(
+    option: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    code = main(f"request widget@1.0 file --print-audience {option}".split())
+    is_refused = "A CI job needs" in capsys.readouterr().err
+    assert (code, is_refused) == ((0, False) if option in (*CONTENTS, *HARMLESS) else (2, True))
