@@ -2,11 +2,21 @@
 """Print docs/reference/cli.md, which ``scripts/generate`` makes from the commands' argument parsers."""
 
 import re
-from collections.abc import Iterator
+from argparse import Action
+from collections.abc import Iterable, Iterator
 from textwrap import dedent, fill
 from typing import Final
 
-from docs.tools.shell_files import arguments_of, help_of, synopsis_of, value_of, words_after
+from docs.tools.shell_files import (
+    arguments_of,
+    help_of,
+    own_arguments_of,
+    shared_options,
+    shared_options_of,
+    synopsis_of,
+    value_of,
+    words_after,
+)
 from quorumseal.cli.command_table import COMMANDS, HELP_SECTIONS, load_command
 
 _INTRODUCTION: Final = """\
@@ -53,8 +63,15 @@ def _write_command(command: str) -> Iterator[str]:
     yield f"### `quorumseal {command}`"
     arguments = [argument for argument in arguments_of(command) if argument.dest != "json"]
     has_options = any(argument.option_strings and not argument.required for argument in arguments)
-    yield f"Usage: `{synopsis_of(command)}{' [OPTION...]' * has_options}`"
+    yield f"Usage: `{synopsis_of(command)}{' [OPTION...]' if has_options else ''}`"
     yield from _write_description(command)
+    if own := own_arguments_of(command):
+        yield _write_table(own)
+    if shared := shared_options_of(command):
+        yield f"[Shared options](#shared-options): {mark_code(', '.join(shared))}."
+
+
+def _write_table(arguments: Iterable[Action]) -> str:
     rows = ["| Argument or option | Description |", "|---|---|"]
     for argument in sorted(arguments, key=lambda argument: bool(argument.option_strings)):
         value, text = value_of(argument), mark_code(help_of(argument))
@@ -64,8 +81,7 @@ def _write_command(command: str) -> Iterator[str]:
         # Markdown parsers disagree on how to escape a vertical bar in a code span inside a table.
         text = f"One of: {text}" if text == ", ".join(argument.choices or ()) else text[:1].upper() + text[1:]
         rows.append(f"| `{name.replace('|', '` or `')}` | {text}. |")
-    if arguments:
-        yield "\n".join(rows)
+    return "\n".join(rows)
 
 
 def write_page() -> Iterator[str]:
@@ -80,6 +96,9 @@ def write_page() -> Iterator[str]:
     for title, commands in sections.items():
         links = (f"[`{name}`](#quorumseal-{name.replace(' ', '-')})" for name in commands)
         yield f"* **{title}:** " + ",\n  ".join(links)
+    yield "## Shared options"
+    yield "The section of each command says which of these options the command accepts."
+    yield _write_table(shared_options().values())
     for title, commands in sections.items():
         yield f"## {title}"
         for command in commands:
