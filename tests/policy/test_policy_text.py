@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the sentence templates in ``policy_text`` against the facts that ``governance`` reports.
+"""Checks the sentence templates in ``messages`` against the facts that ``policy`` reports.
 
 The facts are collected from the source code, so these tests also cover reports that no other test triggers.
 """

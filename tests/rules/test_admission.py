@@ -219,17 +219,6 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
     ] == ["ceremony.full", OK, OK]
 
 
-def test_an_approval_after_the_timeout_is_refused_even_before_the_abort_is_logged() -> None:
-    org = InMemoryOrg()
-    asked = org.submit_request()
-    org.now += 3 * DAY - TICK
-    assert approves(org, asked, "alice") == OK
-    org.now += TICK
-    assert approves(org, asked, "carol") == "ceremony.expired"
-    org.now = asked.expires
-    assert rejects(org, asked, "carol") == "ceremony.expired"
-
-
 def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
     org = InMemoryOrg()
     asked = org.reject(org.submit_request(), "carol", "")

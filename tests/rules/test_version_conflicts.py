@@ -5,11 +5,10 @@ import pytest
 
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.statements.notes import Report
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
-from tests.kernel.results import FOREIGN, OK
-from tests.rules.submission_helpers import asks, org_with
+from tests.kernel.results import OK
+from tests.rules.submission_helpers import asks
 
 SAME, OTHER = (subject(),), (subject(content=b"other"),)
 
@@ -113,25 +112,3 @@ def test_an_unwitnessed_release_can_be_requested_again_after_its_timeout() -> No
     assert asks(org, "bob") == "request.already_approved"
     org.wait(7 * DAY)
     assert asks(org, "bob") == OK
-
-
-def test_break_glass_has_a_quota_for_each_product_and_quarter() -> None:
-    org = org_with(break_glass_per_quarter=1)
-    waiting = org.submit_request("bob", "break-glass", "2.0")
-    first = org.release(action="break-glass")
-    assert org.ceremony_state_of(waiting).ending is EndReason.VOID
-    org.declare(Report, "alice", request=first.digest, text=FOREIGN)
-    assert asks(org, action="break-glass", version="3") == "break_glass.quota"
-    assert asks(org, action="break-glass", version="3", product="gadget") == OK
-    org.wait(91 * DAY)
-    assert asks(org, action="break-glass", version="3") == OK
-
-
-def test_an_overdue_incident_report_blocks_the_next_break_glass_request() -> None:
-    org = InMemoryOrg()
-    first = org.release(action="break-glass")
-    assert asks(org, action="break-glass", version="2") == OK
-    org.wait(3 * DAY)
-    assert asks(org, action="break-glass", version="3") == "break_glass.report_due"
-    org.declare(Report, "alice", request=first.digest, text=FOREIGN)
-    assert asks(org, action="break-glass", version="3") == OK

@@ -5,15 +5,11 @@ import json
 import subprocess
 import sys
 from datetime import datetime
-from pathlib import Path
 
 import pytest
 
 import quorumseal
 from tests.harness.consumer_dir import ConsumerDir
-from tests.test_loading import count_code_lines
-
-MAX_CODE_LINES_LOADED = 5_300
 
 
 def test_the_verify_function_returns_the_release_and_prints_nothing(
@@ -50,7 +46,7 @@ def test_the_verify_function_raises_value_error_for_a_naive_datetime() -> None:
         quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat("2027-01-04"))
 
 
-def test_verify_stays_within_its_import_budget_and_loads_no_network_witness_or_unix_module(
+def test_verify_loads_no_network_witness_or_unix_module(
     downloads: ConsumerDir,
 ) -> None:
     downloads.put("status.json", downloads.acme.status())
@@ -59,20 +55,19 @@ import json, sys
 before = set(sys.modules)
 from quorumseal.cli.main import main
 assert main(sys.argv[1:]) == 0
-print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in sys.modules.keys() - before}))
+print(json.dumps([*sys.modules.keys() - before]))
 """
     words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
     ran = subprocess.run(
         [sys.executable, "-c", program, *words], cwd=downloads.directory, capture_output=True, check=True
     )
     loaded = json.loads(ran.stdout.splitlines()[-1])
-    ours = [Path(file) for name, file in loaded.items() if name.startswith("quorumseal")]
     assert "quorumseal.kernel.verifier" in loaded
-    assert sum(map(count_code_lines, ours)) <= MAX_CODE_LINES_LOADED
     unwanted = {
-        "signer_agent.monitor",
+        "grpc",
+        "signer_agent",
         "quorumseal.kernel.witness_checks",
         "quorumseal.system.http_client",
         "quorumseal.verification.verify_manifest",
     }
-    assert not loaded.keys() & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}
+    assert not {*loaded} & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}

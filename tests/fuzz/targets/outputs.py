@@ -15,6 +15,7 @@ from signer_agent.inspection import image_lookup, inspector_runner
 from signer_agent.inspection import image_lookup_worker as lookup_worker
 from signer_agent.inspection.evidence import evaluation
 from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
+from signer_agent.inspection.inspector_runner import INSPECTED_CHECKS
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.signer_agent.inspection.samples import sample
 
@@ -62,7 +63,7 @@ def _read_inspection(answer: bytes) -> bool:
 
 def _read_claims(answer: bytes) -> bool:
     with patch.object(evaluation, "run_sandboxed", lambda *_, **__: answer):
-        found = evaluation.evaluate_evidence(sample(checks=evaluation.CHECKS), until=0)
+        found = evaluation.evaluate_evidence(sample(checks=INSPECTED_CHECKS), until=0)
     is_proved = any(finding.mark is Severity.PROVED for finding in merge_findings(found.findings))
     check_honest(not is_proved and "provenance" not in found.passed, found)
     return bool(found.passed)

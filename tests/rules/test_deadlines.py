@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests what happens when a request reaches its deadline or its expiry."""
+
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.rules.state_machine import next_timer_at
+from quorumseal.rules.termination import find_end_reason
+from tests.harness.documents import DAY, HOUR, MINUTE, START, approval
+from tests.harness.in_memory_org import ROLES, InMemoryOrg
+from tests.kernel.results import OK, TICK
+from tests.rules.submission_helpers import approves, rejects
+
+
+def test_a_request_timeout_occurs_at_its_deadline_or_when_the_policy_expires() -> None:
+    for org, end in (
+        (InMemoryOrg(), START + MINUTE + 3 * DAY),
+        (InMemoryOrg(expires=START + HOUR), START + HOUR),
+    ):
+        asked = org.submit_request()
+        org.wait(end - org.now - TICK)
+        assert (org.ceremony_state_of(asked).ending, next_timer_at(org.state)) == (None, end)
+        org.wait(TICK)
+        assert (org.ceremony_state_of(asked).ending, org.ceremony_state_of(asked).ended_at) == (
+            EndReason.EXPIRED,
+            end,
+        )
+
+
+def test_an_approval_logged_after_the_timeout_does_not_approve_the_request() -> None:
+    org = InMemoryOrg()
+    asked = org.approve(org.submit_request(), "alice")
+    org.now += 3 * DAY
+    org.force("statement", approval("carol", asked, org.now, ROLES).to_json(), asked)
+    assert (
+        find_end_reason(org.ceremony_state_of(asked), org.state, org.store, at=org.now) is EndReason.EXPIRED
+    )
+
+
+def test_an_approval_after_the_timeout_is_refused_even_before_the_abort_is_logged() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    org.now += 3 * DAY - TICK
+    assert approves(org, asked, "alice") == OK
+    org.now += TICK
+    assert approves(org, asked, "carol") == "ceremony.expired"
+    org.now = asked.expires
+    assert rejects(org, asked, "carol") == "ceremony.expired"
