@@ -10,15 +10,12 @@ This module also builds the attestations and image signatures that cosign, podma
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from typing import Final
 from urllib.parse import quote
 
-from quorumseal.errors import BadSignatureError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.interop.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal.interop.openssh import allowed_signer, ssh_signature
-from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import IN_TOTO, MAX_DOCUMENT_BYTES, Subject
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
@@ -69,29 +66,6 @@ def files_of(
         return signatures[message]
 
     return dict(_write(organisation, request, policy, _DelegatingKey(key, look_up)))
-
-
-def rebuild_file(
-    name: str, organisation: str, ceremony: Ceremony, key: PublicKey, signatures: Sequence[bytes]
-) -> bytes | None:
-    """Return one of a release's files, or None unless ``signatures`` includes all that the file needs."""
-    missing = list[bytes]()
-
-    def look_up(message: bytes) -> bytes:
-        for signature in signatures:
-            with suppress(BadSignatureError):
-                key.verify(signature, message)
-                return signature
-        missing.append(message)
-        return _PLACEHOLDER_SIGNATURE
-
-    for written, data in _write(
-        organisation, ceremony.request, ceremony.policy, _DelegatingKey(key, look_up)
-    ):
-        if written == name and not missing:
-            return data
-        missing.clear()  # Each file is signed just before it is yielded.
-    return None
 
 
 def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:

@@ -64,10 +64,6 @@ def _remedy(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list
         case "npm":
             command = ["npm", "deprecate", *registry, f"{name}@{item.version}", "Do not install this version"]
             return "Deprecate it, although it then remains installable:", command
-        case "crates":
-            version = item.name.removesuffix(".crate")[len(name) + 1 :]
-            command = ["cargo", "yank", f"--version={version}", name]
-            return "Yank it, although lock files can still use it:", command
         case "oci":
             if digest := previous.sha256 if previous else next(iter(release.artifacts)) if release else "":
                 return "Restore the tag:", ["crane", "tag", "--", f"{name}@sha256:{digest}", item.tag]
@@ -82,7 +78,4 @@ def _remedy(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list
             if release and not item.name.startswith("branch "):
                 return f"Point it to the commit in the git-commit.txt of {release.ceremony.release}.", []
             return "Delete it:", ["git", "push", name, f":{reference}"]
-        case "github":
-            command = ["gh", "release", "delete-asset", "--repo", name, "--", item.version, item.file_name]
-            return "Delete it:", command
     return "Then yank or delete the file on the index's website.", []

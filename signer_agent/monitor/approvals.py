@@ -25,7 +25,6 @@ class Release(Frozen, kw_only=False):
     target: Target
     ceremony: CeremonyState
     validity: Validity
-    state: LogState
     artifacts: Mapping[str, frozenset[str]]
     """The file names, without directories, that the target's patterns select, by SHA-256."""
 
@@ -40,15 +39,6 @@ class Release(Frozen, kw_only=False):
     @property
     def approved_at(self) -> datetime:
         return self.ceremony.chain[-1].entry.at
-
-    def note(self, *, is_platform_signed: bool) -> str:
-        """Return the ``Item.note`` for a file that was verified for this release.
-
-        Only a release key vouches for a platform-signed file, so the note expires when that key is replaced.
-        """
-        keys = self.state.policy.release_keys if is_platform_signed else ()
-        own_keys = (listed.key.id for listed in keys if self.target.product in listed.products)
-        return " ".join((self.ceremony.request.digest, *own_keys))
 
 
 class ReleaseReader:
@@ -78,7 +68,7 @@ class ReleaseReader:
             for artifact in chain.from_iterable(target.matches(ceremony.request).values()):
                 sha256 = artifact.digest.sha256.hex()
                 artifacts[sha256] = artifacts.get(sha256, frozenset()) | {artifact.name.rpartition("/")[2]}
-            yield Release(target, ceremony, validity, state, artifacts)
+            yield Release(target, ceremony, validity, artifacts)
 
 
 def active_revocations(

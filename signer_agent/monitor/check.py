@@ -15,7 +15,7 @@ from quorumseal.record.severity import Severity
 from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import advise
 from signer_agent.monitor.approvals import Release, ReleaseReader, active_revocations
-from signer_agent.monitor.downloads import hash_items, verify_companions
+from signer_agent.monitor.downloads import hash_items
 from signer_agent.monitor.fetcher import Fetcher
 from signer_agent.monitor.findings import (
     NOT_APPROVED,
@@ -131,7 +131,6 @@ class Monitor:
         known = self.ledger.load_sightings(location.text)
         sightings = merge(known, judge.without_ordinary_branches(listing, known), at=at)
         failures = list(hash_items(self._fetcher, judge, sightings))
-        failures += verify_companions(self._fetcher, judge, sightings) if location.kind == "github" else ()
         rows = [row for row in judge.judge_all(sightings) if row.status is not Status.IGNORED]
         storable = (row.seen for row in rows if len(known) <= MAX_ITEMS or row.seen.item.key in known)
         self.ledger.save_sightings(location.text, (own for own in storable if known.get(own.item.key) != own))

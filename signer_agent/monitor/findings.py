@@ -24,14 +24,14 @@ from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.monitor.approvals import Release
-from signer_agent.monitor.items import NOT_UNPACKED, Item, Listing, Location
+from signer_agent.monitor.items import Item, Listing, Location
 from signer_agent.monitor.ledger import Sighting, Sightings
 from signer_agent.monitor.npm import REMOVED
 
 MAX_DELIVERY_DELAY: Final = timedelta(hours=1)
 NOT_APPROVED: Final = "was not approved"
 _MAX_TAG_CHARS: Final = 300
-_PLAIN_NAME: Final = re.compile(r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz|\.crate)?")
+_PLAIN_NAME: Final = re.compile(r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz)?")
 _CLOCK_TOLERANCE: Final = timedelta(seconds=1)
 _INVALID: Final = {
     Validity.REVOKED: "was revoked",
@@ -167,13 +167,11 @@ class Judge:
         return replace(listing, items=tuple(items))
 
     def _is_bound(self, item: Item, release: Release) -> bool:
-        has_name = item.file_name in release.artifacts[item.sha256]
         if self.location.kind == "npm":
             return item.version == release.version
-        if self.location.kind in ("pypi", "crates"):
-            return has_name
-        fits = tag_fits(item.version, release.version, allow_variant=True)
-        return fits and (has_name or self.location.kind != "github")
+        if self.location.kind == "pypi":
+            return item.file_name in release.artifacts[item.sha256]
+        return tag_fits(item.version, release.version, allow_variant=True)
 
     def _is_bad_under_another_name(self, item: Item, bound: Sequence[Release]) -> bool:
         """Return whether the same version is listed as bad, so that an attacker cannot just tag it again.
@@ -181,9 +179,8 @@ class Judge:
         A name that did not fit the release condemns only itself, because an attacker can tag good bytes.
         """
         for name in self._bad_names.get(item.fingerprint, ()):
-            tag = name.rpartition("/")[0] if self.location.kind == "github" else name
-            listed = replace(item, name=name, version=tag)
-            is_fitting = re.search(r"\d", tag) and any(
+            listed = replace(item, name=name, version=name)
+            is_fitting = re.search(r"\d", name) and any(
                 self._is_bound(listed, own) for own in bound if item.sha256 in own.artifacts
             )
             if is_fitting or name == item.version:
@@ -196,12 +193,6 @@ class Judge:
         label = self._shipped.get((self.location.text, *item.key))
         same_bytes = self._by_hash.get(item.sha256, [])
         bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
-        if item.note:
-            bound += [
-                release
-                for release in self.releases
-                if release.note(is_platform_signed=item.is_platform_signed) == item.note
-            ]
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
@@ -209,10 +200,8 @@ class Judge:
 
         if label is Label.BAD or self._is_bad_under_another_name(item, bound):
             return row(Status.INVALID, reason="is listed as bad")
-        if item.is_platform_signed and item.sha256 in self._revoked_hashes:
-            return row(Status.INVALID, reason="was revoked or is on hold")
         if valid := next((release for release in bound if release.is_valid), None):
-            return row(Status.APPROVED, valid, "reported by the release key" * item.is_platform_signed)
+            return row(Status.APPROVED, valid)
         if bound:
             return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
         if label is Label.KEPT:
@@ -220,12 +209,6 @@ class Judge:
             return row(Status.INVALID, reason="was revoked or is on hold") if is_revoked else row(Status.KEPT)
         if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
             return row(Status.UNKNOWN)
-        unchecked = [own for own in same_bytes if item.problem == NOT_UNPACKED and self._is_bound(item, own)]
-        if seen.is_served and unchecked and self.location.kind == "crates":
-            if any(release.is_valid for release in unchecked):
-                return row(Status.UNKNOWN)
-            # A registry must not be able to hide a revoked crate by refusing the monitor's download.
-            return row(Status.INVALID, unchecked[-1], _INVALID[unchecked[-1].validity])
         is_new_name = not was_approved and item.name not in self._listed_names
         is_new_tag = is_new_name and item.name == item.tag
         if self._tags_start_requests and is_new_tag and not self.releases_named_by(item):
@@ -250,7 +233,7 @@ class Judge:
 
 def version_of(item: Item) -> str:
     """Return the version that an item's tag or file name states, without a leading ``v``."""
-    found = re.search(r"-(\d[^-]*)(-.*\.whl|\.tar\.gz|\.zip|\.crate)$", item.name)
+    found = re.search(r"-(\d[^-]*)(-.*\.whl|\.tar\.gz|\.zip)$", item.name)
     return (item.version or (found[1] if found else "")).removeprefix("v")
 
 
@@ -284,9 +267,7 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
             Severity.CRITICAL,
             f"{row.reason}.{'' if seen.is_served else ' That content is no longer served.'}",
         )
-    # Nobody can install a revoked release's bundle or signatures, so they may stay as a record.
-    is_record = row.release and item.note and not item.is_platform_signed
-    if row.status is Status.INVALID and is_available and not is_record:
+    if row.status is Status.INVALID and is_available:
         return Severity.CRITICAL, f"{row.reason}, but is still served."
     if not row.is_acceptable:
         return None

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 
-KINDS: Final = ("npm", "pypi", "crates", "oci", "git", "github")
+KINDS: Final = ("npm", "pypi", "oci", "git")
 NOT_UNPACKED: Final = "its metadata was not checked"
 """The problem of an item whose metadata must still be compared with its approved bytes."""
 
@@ -52,11 +52,7 @@ class Item(Frozen, kw_only=True):
     """Why the item is not approved even if its bytes are, as a clause that can follow "but"."""
     url: str = ""
     metadata: str = ""
-    """The fingerprints of what an npm or Cargo registry tells installers about a version, as JSON."""
-    note: str = ""
-    """For a bundle, a signature, or a platform-signed file, the digest of the request it verified for."""
-    is_platform_signed: bool = False
-    """Whether only the release key reports that the item derives from an approved file."""
+    """The fingerprints of what an npm registry tells installers about a version, as JSON."""
 
     @property
     def key(self) -> tuple[str, str]:

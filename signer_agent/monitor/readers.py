@@ -13,15 +13,13 @@ from contextlib import suppress
 from functools import cache, partial
 from html.parser import HTMLParser
 from typing import Any, Final
-from urllib.parse import quote, unquote, urljoin, urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import MANIFEST_TYPES, Allowlist, Repository
 from quorumseal.system.http_client import HttpRequestError, HttpResponse, HttpUrl
-from signer_agent.monitor.crates import index_directory, read_entry
 from signer_agent.monitor.fetcher import Fetcher
 from signer_agent.monitor.items import CannotTellError, Item, Listing, Location, fingerprint_of
 from signer_agent.monitor.npm import read_packument
@@ -98,7 +96,7 @@ def _default_url(kind: str) -> str:
             command, text=True, timeout=30, cwd=os.sep, env=environment, stderr=subprocess.DEVNULL
         )
         return "".join(re.findall(pattern, output)[:1])
-    return os.environ.get("GITHUB_API_URL", "") if kind == "github" else ""
+    return ""
 
 
 def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
@@ -140,17 +138,6 @@ def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
         yield Item(name=file_name, fingerprint=sha256, sha256=sha256, is_withdrawn=bool(is_yanked))
 
 
-def _read_crates(name: str, url: str, get: _Get) -> Iterator[Item]:
-    lines = get(f"{url}/{index_directory(name.lower())}/{name.lower()}", "*/*").body.splitlines()
-    try:
-        template = json.loads(get(f"{url}/config.json", "*/*").body)["dl"]
-        template += "" if "{" in template else "/{crate}/{version}/download"
-    except Exception:  # A broken configuration must not hide an unapproved version.
-        yield from (read_entry(json.loads(line), url, "") for line in lines)
-        raise
-    yield from (read_entry(json.loads(line), url, template) for line in lines)
-
-
 def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
     """Read the list that ``git ls-remote`` prints. Running Git itself would bypass the fetcher's defenses."""
     text = get(f"{url}/info/refs?service=git-upload-pack", "*/*").body.decode(errors="backslashreplace")
@@ -165,30 +152,7 @@ def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
         yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag)
 
 
-def _read_assets(name: str, url: str, get: _Get) -> Iterator[Item]:
-    pages = [f"{url}/repos/{name}/releases?per_page=100"]
-    while pages:
-        response = get(page := pages.pop(), "application/vnd.github+json")
-        for release in (release for release in json.loads(response.body) if not release["draft"]):
-            # An unfinished upload has no content, and its fingerprint would change when it gets a digest.
-            for asset in (own for own in release["assets"] if own["state"] != "starter" or own.get("digest")):
-                sha256, tag = (asset.get("digest") or "").removeprefix("sha256:"), release["tag_name"]
-                # An asset's content cannot change. Replacing it creates an asset with a new ID.
-                fingerprint, download = sha256 or fingerprint_of(asset["id"]), str(asset["url"])
-                # A file that is too large to be a bundle or a signature is judged by its digest alone.
-                download = "" if sha256 and asset.get("size", 0) > MAX_DOCUMENT_BYTES else download
-                path = f"{tag}/{asset['name']}"
-                yield Item(name=path, fingerprint=fingerprint, sha256=sha256, version=tag, url=download)
-        pages += [urljoin(page, link) for link in _next_links(response)]
-
-
-_READERS: Final = {
-    "npm": _read_npm,
-    "pypi": _read_pypi,
-    "crates": _read_crates,
-    "git": _read_git,
-    "github": _read_assets,
-}
+_READERS: Final = {"npm": _read_npm, "pypi": _read_pypi, "git": _read_git}
 
 
 def _next_links(response: HttpResponse) -> list[str]:

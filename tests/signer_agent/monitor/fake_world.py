@@ -40,18 +40,14 @@ from tests.harness.web import QuietHandler, http_server
 LISTING_PATHS: Final = {
     "npm": "/widget",
     "pypi": "/simple/widget/",
-    "crates": "/wi/dg/widget",
     "git": "/widget.git/info/refs",
-    "github": "/repos/acme/widget/releases",
     "oci": "/v2/widget/tags/list",
 }
 KINDS: Final = tuple(LISTING_PATHS)
 _FILES: Final = {
     "npm": "widget-{version}.tgz",
     "pypi": "widget-{version}-py3-none-any.whl",
-    "crates": "widget-{version}.crate",
     "git": "git-commit.txt",
-    "github": "widget-{version}.zip",
     "oci": "widget",
 }
 _STAGING: Final = "ci.acme.example/widget"
@@ -76,10 +72,8 @@ def commit_of(build: str) -> str:
 @cache
 def content_of(kind: str, build: str) -> bytes:
     """Return the bytes of a build, which is named like its version, or anything else if it is malware."""
-    if kind not in ("npm", "crates"):
+    if kind != "npm":
         return f"{commit_of(build)}\n".encode()
-    if kind == "crates":
-        return tarball_of(f"widget-{build}/Cargo.toml", b'[package]\nname = "widget"\n')
     return tarball_of("package/package.json", json.dumps({"name": "widget", "version": build}).encode())
 
 
@@ -113,7 +107,6 @@ class Registry:
         return {
             "pypi": f"pypi:widget {self.url}/simple",
             "git": f"git:{self.url}/widget.git",
-            "github": f"github:acme/widget {self.url}",
             "oci": f"oci:{self.url.removeprefix('http://')}/widget",
         }.get(self.kind, f"{self.kind}:widget {self.url}")
 
@@ -165,19 +158,6 @@ class Registry:
                         for name, build, is_yanked in files
                     ]
                 }
-            case "crates":
-                crates = (
-                    {
-                        "name": "widget",
-                        "vers": name,
-                        "cksum": self._hash(build),
-                        "yanked": name in self.withdrawn,
-                        "deps": [],
-                    }
-                    | self.metadata.get(name, {})
-                    for name, build in builds
-                )
-                return "".join(f"{json.dumps(crate)}\n" for crate in crates)
             case "git":
                 lines = (
                     f"{commit_of(build)} {name if name.startswith('refs/') else f'refs/tags/{name}'}\n"
@@ -185,19 +165,6 @@ class Registry:
                 )
                 references = "".join(f"{len(line) + 4:04x}{line}" for line in lines)
                 return f"001e# service=git-upload-pack\n0000{references}0000"
-            case "github":
-                assets = {
-                    name: {"name": file_name(version=name), "digest": f"sha256:{self._hash(build)}"}
-                    for name, build in builds
-                }
-                return [
-                    {
-                        "draft": False,
-                        "tag_name": name,
-                        "assets": [{**asset, "id": 1, "state": "uploaded", "url": f"{self.url}/asset"}],
-                    }
-                    for name, asset in assets.items()
-                ]
         return {"tags": list(self.builds)}
 
     def respond(self, path: str) -> Page:
@@ -206,10 +173,6 @@ class Registry:
             return page() if callable(page) else page
         if path == LISTING_PATHS[self.kind]:
             return self.listing()
-        if path == "/config.json":
-            return Page(json.dumps({"dl": f"{self.url}/crates/{{version}}"}).encode())
-        if path.startswith("/crates/") and name in self.builds:
-            return Page(content_of("crates", self.builds[name]))
         if path.startswith("/tarballs/"):
             return Page(content_of("npm", name))
         if "/manifests/" in path and name in self.builds:

@@ -108,21 +108,17 @@ def test_a_registry_timeout_makes_the_check_incomplete(
     finished.set()
 
 
-@pytest.mark.parametrize("kind", ["github", "oci"])
-def test_endless_pagination_makes_the_check_incomplete(
-    world: World, monkeypatch: pytest.MonkeyPatch, kind: str
-) -> None:
+def test_endless_pagination_makes_the_check_incomplete(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
-    registry = world.start(kind, "1.0.0")
+    registry = world.start("oci", "1.0.0")
     registry.break_listing(
-        Page(registry.listing().body, headers={"Link": f'<{LISTING_PATHS[kind]}>; rel="next"'})
+        Page(registry.listing().body, headers={"Link": f'<{LISTING_PATHS["oci"]}>; rel="next"'})
     )
     world.run(exit_code=7)
 
 
-@pytest.mark.parametrize("kind", ["github", "oci"])
-def test_malware_on_a_later_page_is_found(world: World, kind: str) -> None:
-    registry = world.start(kind, "1.0.0")
+def test_malware_on_a_later_page_is_found(world: World) -> None:
+    registry = world.start("oci", "1.0.0")
     registry.break_listing(Page(registry.listing().body, headers={"Link": '</page2>; rel="next"'}))
     registry.publish("1.0.1")
     registry.overrides["/page2"] = registry.listing()
@@ -263,16 +259,6 @@ def test_a_tarball_at_a_private_address_is_refused(world: World) -> None:
     registry.break_listing(private.listing())
     world.run(exit_code=7)
     assert private.requests == []
-
-
-@pytest.mark.parametrize(
-    ("name", "path"), [("a", "/1/a"), ("ab", "/2/ab"), ("Abc", "/3/a/abc"), ("Widget", "/wi/dg/widget")]
-)
-def test_a_crate_is_read_from_its_directory_in_the_index(world: World, name: str, path: str) -> None:
-    registry = world.start("crates", "1.0.0")
-    registry.overrides[path] = registry.listing()
-    listing = read_location(Location.parse(f"crates:{name} {registry.url}/"), Fetcher([registry.url], {}))
-    assert ([item.name for item in listing.items], listing.error) == (["widget-1.0.0.crate"], "")
 
 
 def test_an_html_index_page_is_read(world: World) -> None:

@@ -205,7 +205,7 @@ def test_a_revoked_or_held_release_is_critical_until_that_is_lifted(
     assert not world.check().rows[0].is_late
 
 
-@pytest.mark.parametrize("kind", ["npm", "pypi", "crates"])
+@pytest.mark.parametrize("kind", ["npm", "pypi"])
 def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: World, kind: str) -> None:
     registry = world.start(kind, "1.0.0", "1.1.0", "1.2.0")
     world.approve(registry, "1.0.0", "revoke")
@@ -397,7 +397,7 @@ def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: World) ->
 
 
 def test_a_withdrawn_or_removed_item_is_a_warning_that_is_shown_once(world: World) -> None:
-    registry = world.start("crates", "1.0.0", "1.1.0")
+    registry = world.start("pypi", "1.0.0", "1.1.0")
     registry.publish("0.9.0")
     world.acknowledge(Label.KEPT)
     registry.withdrawn.add("1.0.0")

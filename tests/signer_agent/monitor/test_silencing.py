@@ -142,9 +142,8 @@ def test_listing_one_tag_as_bad_causes_no_finding_for_other_tags_of_an_approved_
     world.expect()
 
 
-@pytest.mark.parametrize("kind", ["git", "github"])
-def test_a_control_character_that_git_allows_does_not_hide_an_item(world: World, kind: str) -> None:
-    world.start(kind, "1.0.0").publish("2\x9b")
+def test_a_control_character_that_git_allows_does_not_hide_an_item(world: World) -> None:
+    world.start("git", "1.0.0").publish("2\x9b")
     world.expect("critical: * was not approved.")
     assert "\x9b" not in world.run(exit_code=3).out
 
@@ -165,15 +164,6 @@ def test_accept_labels_unapproved_items_as_bad_by_default_even_on_the_first_chec
     assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.BAD]
     world.run("--accept --label kept --yes", exit_code=0)
     assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.KEPT]
-
-
-def test_a_companion_file_that_is_too_large_to_download_is_unapproved(world: World) -> None:
-    registry = world.start("github", "1.0.0")
-    (release,) = json.loads(registry.listing().body)
-    forged = {"name": "SHA256SUMS", "digest": f"sha256:{'0' * 64}", "size": 1 << 30}
-    release["assets"].append(release["assets"][0] | forged)
-    registry.break_listing(Page(json.dumps([release]).encode()))
-    world.expect("critical: The file 1.0.0/SHA256SUMS * was not approved.")
 
 
 def test_a_bad_version_that_npm_can_select_is_critical_while_the_good_one_is_on_hold(world: World) -> None:
@@ -212,7 +202,7 @@ def test_ordinary_branches_cause_no_finding_even_after_a_bad_tag_had_their_name(
 
 
 @pytest.mark.parametrize(
-    ("kind", "bad", "new"), [("github", "1.1.0", "v1.1.0"), ("oci", "1.1.0-alpine", "latest")]
+    ("kind", "bad", "new"), [("oci", "1.1.0", "v1.1.0"), ("oci", "1.1.0-alpine", "latest")]
 )
 def test_a_release_listed_as_bad_stays_critical_after_its_tag_is_renamed(
     world: World, kind: str, bad: str, new: str
