@@ -27,6 +27,7 @@ from quorumseal.oci.registry import Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.verification.images import BUNDLE_TYPE
+from tests.harness.enforcement_policies import kyverno_policy, podman_policy
 from tests.harness.expectations import wait_until
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.oci.fake_registry import small_registry
@@ -34,16 +35,13 @@ from tests.oci.real_registries import real_registry
 from tests.oci.small_image import described, small_image
 
 _RELEASED: Final = "released"
-_EXPORTS: Final = """
-export="quorumseal export policy" from="--trust trust.json --status status.json"
-$export kyverno widget $REPOSITORY $from --to $OWN/signed.yaml
-$export podman widget $REPOSITORY $from --to $OWN/policy.json
+_SETUP: Final = """
 cp trust.json $OWN
 mkdir -p ~/.config/containers/registries.d
 cd ~/.config/containers/registries.d
 echo "docker: {'${REPOSITORY%%/*}': {use-sigstore-attachments: true}}" >acme.yaml
 """
-"""The consumer's one-time setup, which exports a verification policy for each tool."""
+"""The consumer's one-time setup, apart from the policies that come from the guide."""
 _TARGET: Final = """
 [targets.image]
 product = "widget"
@@ -122,8 +120,10 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
             acme.computer("keeper") / "quorumseal-release-key",
         )
         right = offers[0]
-        if not _accepts(_EXPORTS, right, own, expected=True):
-            raise RuntimeError("nothing was exported")
+        (own / "signed.yaml").write_text(kyverno_policy(f"{host}/acme/widget", own / "acme.pem"))
+        (own / "policy.json").write_text(podman_policy(f"{host}/acme/widget", own / "acme.pem"))
+        if not _accepts(_SETUP, right, own, expected=True):
+            raise RuntimeError("the consumer's setup failed")
         answers = {
             tool: [_accepts(tool.command, offer, own, expected=offer is right) for offer in offers]
             for tool in tools

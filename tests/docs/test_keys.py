@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the guides about release keys, threshold keys, key management services, and exported policies."""
+"""Runs the guides about release keys, threshold keys, and key management services."""
 
 import re
 
@@ -13,7 +13,7 @@ from tests.harness.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
-def test_a_release_key_is_created_signs_a_release_and_is_exported(team: ProcessOrg) -> None:
+def test_a_release_key_is_created_and_signs_a_release(team: ProcessOrg) -> None:
     guide = Guide("how-to/release-key.md", team.create_organization(options="--publish-to web"))
     guide.values["/srv/release-key"] = "release-key"
     guide.run("alice", "quorumseal policy show")
@@ -33,11 +33,6 @@ def test_a_release_key_is_created_signs_a_release_and_is_exported(team: ProcessO
     guide.run("alice", "quorumseal fetch")
     assert (team.computer("alice") / "widget@1.0.signatures/SHA256SUMS.asc").exists()
     guide.check_all_ran("quorumseal policy sign")  # sign_proposal ran it with the verification code.
-
-    guide = Guide("how-to/enforce-on-kubernetes.md", team)
-    for tool in ("kyverno", "podman", "openshift"):
-        guide.run("alice", f"quorumseal export policy {tool}")
-    guide.check_all_ran()
 
 
 def test_a_threshold_key_is_created_and_reshared(team: ProcessOrg) -> None:

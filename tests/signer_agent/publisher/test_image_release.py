@@ -15,6 +15,7 @@ import pytest
 
 from tests.ci.harness.oidc_job import add_job, run_job
 from tests.docs.guide import Guide
+from tests.harness.enforcement_policies import podman_policy
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.process_org import CommandResult, ProcessOrg, free_address
 from tests.harness.waiting import eventually
@@ -139,13 +140,13 @@ def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withd
     assert check(team, "consumer", f"crane digest {host}/widget:latest") == digest
     team.publish("--status")
     team.copy_to("consumer", team.computer("keeper") / "quorumseal-release-key/acme.pem")
-    export, source = "quorumseal export policy", "--trust trust.json --status status.json"
     verifiers = [
         f"quorumseal verify --image {image} --trust trust.json --version 1.0",
         f"cosign verify --key acme.pem --insecure-ignore-tlog {image}",
     ]
     if shutil.which("skopeo"):  # skopeo applies podman's policy, which also compares the signed name and tag.
-        check(team, "consumer", f"{export} podman widget {host}/widget {source} --to policy.json")
+        policy = podman_policy(f"{host}/widget", team.computer("consumer") / "acme.pem")
+        (team.computer("consumer") / "policy.json").write_text(policy)
         (team.computer("consumer") / "registries.d").mkdir()
         attachments = {"docker": {host: {"use-sigstore-attachments": True}}}
         (team.computer("consumer") / "registries.d/acme.yaml").write_text(json.dumps(attachments))
