@@ -104,7 +104,7 @@ def test_a_similar_name_with_a_different_meaning_is_not_suggested(tmp_path: Path
 def test_help_lists_every_command_once_under_its_heading(tmp_path: Path) -> None:
     sections = [paragraph.splitlines() for paragraph in run(tmp_path, "--help").out.split("\n\n")[2:-1]]
     listed = {heading: tuple(row.split()[0] for row in rows) for heading, *rows in sections}
-    assert listed == {**HELP_SECTIONS, "Integrate": ("release-key", "approval-page", "export")}
+    assert listed == {**HELP_SECTIONS, "Integrate": ("release-key", "approval-page")}
 
 
 @pytest.mark.parametrize("group", ["", *GROUPS])

@@ -105,6 +105,8 @@ def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentia
         ('veto = ["security"]', 'veto = ["publishers"]', "but its role publishers can"),
         ('duration = "2d"', 'requesters = ["publishers"]', "but its role publishers can"),
         ("pypi:widget", "git:https://alice:hunter2@acme.example", "without credentials"),
+        ("pypi:widget", "crates:widget", "crates: location, which is no longer supported"),
+        ("pypi:widget", "github:acme/widget", "github: location, which is no longer supported"),
         ("widget-{version}", "../widget", "must look like widget-{version}-*.whl"),
         ('["widget-{version}.tar.gz"]', "[]", "files"),
         ('publisher = "ci"', "manual = true", "needs a publisher"),
