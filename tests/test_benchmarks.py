@@ -37,7 +37,9 @@ def output_of(line: str) -> str:
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=() if options == "--help" or name == "signers" else pytest.mark.deep)
+        pytest.param(
+            name, marks=() if options == "--help" or name == "signers" else pytest.mark.deep("benchmarks")
+        )
         for name, (options, _, _) in MEASUREMENTS.items()
     ],
 )
@@ -49,7 +51,7 @@ def test_each_benchmark_script_runs_to_completion(name: str) -> None:
     assert last in output_of(f"benchmarks.{name} {options}").splitlines()[-1]
 
 
-@pytest.mark.deep
+@pytest.mark.deep("benchmarks")
 def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) -> None:
     shape = "--years 1.01 --per-day 0.02 --people 12 --keep-years 0.5"
     sizes = output_of(f"benchmarks.ten_years {tmp_path} {shape}")

@@ -65,7 +65,6 @@ class Site(ExitStack):
 
     def __init__(self, team: ProcessOrg, request: pytest.FixtureRequest) -> None:
         super().__init__()
-        team.forks = True  # The ordinary day alone runs more than 100 commands.
         self.team, self.request, self.targets = team, request, [free_address()]
         self.directory = DataDirectory(path=team.computer(OPERATOR) / "quorumseal-coordinator")
 
@@ -409,7 +408,7 @@ def test_every_shipped_alert_has_a_fault_that_fires_it() -> None:
     assert set().union(*FAULTS.values()) == ALERTS.keys()
 
 
-@pytest.mark.deep
+@pytest.mark.deep("alerts")
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
 def test_a_fault_fires_exactly_its_alerts(fault: Fault, site: Site) -> None:
@@ -441,7 +440,7 @@ def run_releases(team: ProcessOrg, numbers: range) -> None:
             agents.pop().kill()  # A laptop goes offline in the middle of a long poll.
 
 
-@pytest.mark.deep
+@pytest.mark.deep("alerts")
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: Site) -> None:

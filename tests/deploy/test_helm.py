@@ -18,7 +18,6 @@ import pytest
 
 from coordinator.server.settings import DataDirectory, port_of, read_settings
 from coordinator.storage.bucket import BucketSettings
-from tests.conftest import DEEP
 from tests.deploy.chart import CHART, Manifest, render, run_helm, running_api_server
 from tests.deploy.harness import CONTAINER, needs_caddy
 from tests.harness.object_storage import CREDENTIALS, ObjectStorage, running_object_storage
@@ -179,7 +178,7 @@ def test_the_web_server_forwards_only_downloads_of_published_files(tmp_path: Pat
     assert forwarded == [(f"/public/acme/{name}", host, None) for name in names]
 
 
-@pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
+@pytest.mark.deep("kubernetes")
 def test_kubernetes_admits_the_pods_under_the_restricted_profile_and_a_quota(tmp_path: Path) -> None:
     """No controllers run, so the test creates the service account, the quota's status, and the pods."""
     if not all(map(shutil.which, ("etcd", "kube-apiserver"))):

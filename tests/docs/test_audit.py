@@ -74,7 +74,7 @@ def run_audit_guides(team: ProcessOrg) -> None:
     guide.check_all_ran()
 
 
-@pytest.mark.deep
+@pytest.mark.deep("guides")
 def test_the_guides_for_approvers_and_auditors_work_as_shown(team: ProcessOrg) -> None:
     run_approval_guide(team.create_organization())
     run_audit_guides(team)

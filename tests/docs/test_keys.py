@@ -41,6 +41,8 @@ def test_a_threshold_key_is_created_and_reshared(team: ProcessOrg) -> None:
         team.spawn(name, "agent run")
     guide.run("alice", "quorumseal release-key create", add="--yes")
     assert "that they generated the key together" in team.sign_proposal("bob").text
+    # Bob's agent receives its share in the background, and he cannot agree to a reshare without the share.
+    eventually((team.computer("bob") / ".quorumseal/key-shares.json").exists, "Bob's key share")
     guide.run("alice", "quorumseal release-key reshare --holders", add="--yes")
     team.sign_proposal("bob")
     guide.run("bob", "quorumseal release-key reshare", add="--yes")

@@ -135,7 +135,7 @@ def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
     assert shell(server, "git -C work.git tag") == "widget@1.0.0"
 
 
-@pytest.mark.deep
+@pytest.mark.deep("guides")
 def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(team: ProcessOrg) -> None:
     guide, owner = Guide("how-to/monitor.md", team.create_organization()), team.computer("owner")
     with running_verdaccio(team.computer("npm")) as npm, running_pypiserver(team.computer("index")) as index:

@@ -115,7 +115,7 @@ def test_representative_pages_are_accessible_and_hide_no_text(page: Page) -> Non
     assert not problems, "\n".join(problems)
 
 
-@pytest.mark.deep
+@pytest.mark.deep("site")
 def test_all_pages_are_accessible_and_hide_no_text(page: Page, site: Path) -> None:
     problems = find_problems(page, sorted(str(file.relative_to(site)) for file in site.rglob("*.html")))
     assert not problems, "\n".join(problems)

@@ -32,6 +32,8 @@ from tests.mutation.worker import Outcome, Result, Worker, start_worker
 
 PROJECT: Final = Path(__file__).parents[2]
 PACKAGES: Final = (
+    "quorumseal/statements/",
+    "quorumseal/replay/",
     "quorumseal/rules/",
     "quorumseal/policy/",
     "signer_agent/review/",
@@ -40,6 +42,8 @@ PACKAGES: Final = (
     "coordinator/writer/",
 )
 TESTS: Final = (
+    "tests/statements",
+    "tests/replay",
     "tests/rules",
     "tests/policy",
     "tests/coordinator/api",
@@ -49,7 +53,6 @@ TESTS: Final = (
     "tests/signer_agent/releases",
     "tests/signer_agent/organization",
     "tests/compatibility/test_other_versions.py",
-    "tests/coordinator/api/test_service_calls.py",
     "tests/ci/test_job_request_checks.py",
     "tests/ci/test_oidc_admission.py",
     "tests/oci/test_requests.py",

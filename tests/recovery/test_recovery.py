@@ -52,13 +52,13 @@ def test_the_default_random_histories_cover_every_situation_and_violate_no_invar
     assert set(covered) == SITUATIONS
 
 
-@pytest.mark.deep
+@pytest.mark.deep("recovery")
 @pytest.mark.parametrize("seed", FURTHER_SEEDS)
 def test_a_random_history_from_an_additional_seed_violates_no_invariant(seed: int) -> None:
     play_history(seed)
 
 
-@pytest.mark.deep
+@pytest.mark.deep("recovery")
 @pytest.mark.parametrize(("revert", "seed", "invariant"), DETECTIONS)
 def test_a_vulnerability_that_is_put_back_violates_its_invariant(
     revert: reverts.Revert, seed: int, invariant: Invariant, monkeypatch: pytest.MonkeyPatch

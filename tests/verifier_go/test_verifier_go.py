@@ -14,7 +14,10 @@ def test_the_go_code_is_formatted() -> None:
     assert run(gofmt, "-l", ".") == ""
 
 
-@pytest.mark.parametrize("system", ["linux", "darwin", "windows"])
+@pytest.mark.parametrize(
+    "system",
+    ["linux", *(pytest.param(system, marks=pytest.mark.deep("vet")) for system in ("darwin", "windows"))],
+)
 def test_go_vet_finds_nothing(system: str) -> None:
     run("go", "vet", "./...", GOOS=system)
 

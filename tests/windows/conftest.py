@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fixtures for the tests under Wine, which run with ``scripts/wine`` or with ``.ci/run --deep``."""
+"""Fixtures for the tests under Wine, which run with ``scripts/wine`` or with ``.ci/run --deep wine``."""
 
 import os
 import subprocess
@@ -16,9 +16,7 @@ from tests.windows.wine import MixedOrg, Wine
 def wine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Wine]:
     """Yield a running Wine. Each test process has its own copy, because pipes and the registry are global."""
     if not (installed := os.environ.get("QUORUMSEAL_TEST_WINE")):
-        if os.environ.get("QUORUMSEAL_DEEP"):
-            pytest.skip("Windows, for lack of a Wine installation in QUORUMSEAL_TEST_WINE")
-        pytest.skip("This test runs only with scripts/wine or --deep.")
+        pytest.skip("Windows, for lack of a Wine installation in QUORUMSEAL_TEST_WINE")
     running, prefix = Wine(Path(installed)), tmp_path_factory.mktemp("wine")
     for part in (Path(installed) / "prefix").iterdir():
         # Hard links avoid copying 700 MB of system files. Only the registry files are ever modified.

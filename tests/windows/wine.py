@@ -71,7 +71,7 @@ class MixedOrg(ProcessOrg):
 
     def __init__(self, directory: Path, wine: Wine) -> None:
         super().__init__(directory)
-        self.wine, self.forks = wine, True
+        self.wine = wine
         self.windows_environment: dict[str, str] = {}
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:

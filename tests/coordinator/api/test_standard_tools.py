@@ -62,7 +62,7 @@ def test_the_grpcurl_examples_in_the_documentation_work(team: ProcessOrg) -> Non
         assert shown in page
 
 
-@pytest.mark.deep  # Compiling the probe takes a minute.
+@pytest.mark.deep("kubernetes")  # Compiling the probe takes a minute.
 def test_a_standard_health_probe_distinguishes_a_serving_coordinator_from_a_standby(
     postgresql_url: str, tmp_path: Path
 ) -> None:

@@ -2,7 +2,7 @@
 """A small interface to a browser tab, so that the same story can run in Chromium and in Firefox.
 
 Playwright drives Chromium. It cannot drive Firefox ESR, so ``FirefoxTab`` speaks Marionette, which is the
-WebDriver protocol that is built into Firefox. Firefox is tested only if ``QUORUMSEAL_DEEP`` is set.
+WebDriver protocol that is built into Firefox. Firefox is tested only by ``.ci/run --deep firefox``.
 """
 
 import json
@@ -21,7 +21,7 @@ from playwright.sync_api import Page
 
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
-BROWSERS: Final = ("chromium", "firefox") if os.environ.get("QUORUMSEAL_DEEP") else ("chromium",)
+BROWSERS: Final = ("chromium", pytest.param("firefox", marks=pytest.mark.deep("firefox")))
 ColorScheme: TypeAlias = Literal["light", "dark"]
 _PREFERENCES: Final = {
     "marionette.port": 0,  # Firefox chooses a free port, and writes it to a file in the profile.
@@ -154,7 +154,7 @@ def open_firefox(profile: Path) -> Iterator[FirefoxTab]:
     environment, port_file = {**os.environ, "HOME": str(profile)}, profile / "MarionetteActivePort"
     with subprocess.Popen([program, *options], env=environment) as process:
         try:
-            port = eventually(lambda: port_file.exists() and port_file.read_text(), "Firefox to start")
+            port = eventually(lambda: port_file.read_text() if port_file.exists() else "", "Firefox to start")
             with (
                 socket.create_connection(("127.0.0.1", int(port)), 2 * MAX_WAIT_SECONDS) as connection,
                 connection.makefile("rwb") as stream,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the dashboard in Chromium and, if ``QUORUMSEAL_DEEP`` is set, also in Firefox."""
+"""Tests the dashboard in Chromium and, in a deep run, also in Firefox."""
 
 import shutil
 from collections.abc import Callable, Iterator

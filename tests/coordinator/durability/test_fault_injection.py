@@ -2,7 +2,6 @@
 """Tests that every acknowledged statement is in the log exactly once, despite faults under load."""
 
 import itertools
-import os
 import random
 import signal
 import sys
@@ -27,7 +26,7 @@ from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import ROLES
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000 if os.environ.get("QUORUMSEAL_DEEP") else 600)]
+pytestmark = pytest.mark.slow
 
 CALLERS: Final = 4
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that compare the Merkle tree with a naive implementation of the RFC's recursive definitions."""
 
+from collections.abc import Callable
 from functools import cache
 from hashlib import sha256
 
@@ -18,7 +19,6 @@ from quorumseal.proofs.log.merkle import (
     prove_inclusion,
     verify_inclusion,
 )
-from tests.conftest import DEEP
 from tests.proofs.error_assertions import refuses
 
 NOT_INCLUDED = "the log contains this entry"
@@ -64,9 +64,9 @@ def grown(size: int) -> Frontier:
     return Frontier().extend(LEAVES[:size])[0]
 
 
-SPOILT = LARGEST if DEEP else 13
-"""Every way to corrupt a proof is tried for trees up to this size."""
-EACH_BIT = 6 if DEEP else 3
+SPOILT = 13
+"""In an everyday run, every way to corrupt a proof is tried for trees up to this size."""
+EACH_BIT = 3
 """Up to this size, each bit of a proof is flipped."""
 INCLUSIONS = [(index, size) for size in range(1, LARGEST + 1) for index in range(size)]
 
@@ -178,16 +178,18 @@ def spoilt(proof: list[bytes], bits: range) -> list[list[bytes]]:
     return [candidate for candidate in every if candidate != proof]
 
 
-def test_a_corrupted_inclusion_proof_is_refused() -> None:
-    for index, size in [(index, size) for index, size in INCLUSIONS if size <= SPOILT]:
-        bits = range(256) if size <= EACH_BIT else range(size % 256, 256, 101)
+def test_a_corrupted_inclusion_proof_is_refused(count: Callable[..., int]) -> None:
+    for index, size in [(index, size) for index, size in INCLUSIONS if size <= count(SPOILT, deep=LARGEST)]:
+        bits = range(256) if size <= count(EACH_BIT, deep=6) else range(size % 256, 256, 101)
         for proof in spoilt(path(index, 0, size), bits):
             with refuses(ProofError, NOT_INCLUDED):
                 verify_inclusion(LEAVES[index], index, size, proof, root_of(0, size))
 
 
-def test_an_inclusion_proof_is_refused_for_another_leaf_index_or_root() -> None:
-    for index, size in [(index, size) for index, size in INCLUSIONS if size <= SPOILT]:
+def test_an_inclusion_proof_is_refused_for_another_leaf_index_or_root(
+    count: Callable[..., int],
+) -> None:
+    for index, size in [(index, size) for index, size in INCLUSIONS if size <= count(SPOILT, deep=LARGEST)]:
         proof, root = path(index, 0, size), root_of(0, size)
         for other in range(size):
             if other != index:

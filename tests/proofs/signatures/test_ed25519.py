@@ -7,12 +7,12 @@ The group arithmetic below follows RFC 8032, section 5.1, and shares no code wit
 import hashlib
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.errors import BadSignatureError, InvalidKeyError, QuorumsealError
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from tests.conftest import DEEP
+from tests.harness.deep_parts import max_examples
 from tests.proofs.error_assertions import refuses
 
 P = 2**255 - 19
@@ -259,7 +259,7 @@ def test_a_signature_with_any_bit_flipped_does_not_verify(bit: int) -> None:
 
 
 @pytest.mark.slow
-@settings(max_examples=1000 if DEEP else 15)
+@max_examples(15, deep=1000)
 @given(st.binary(min_size=32, max_size=32))
 def test_random_bytes_are_accepted_as_a_key_only_if_canonical_and_in_the_prime_order_group(
     raw: bytes,

@@ -9,7 +9,7 @@ import pytest
 from Crypto.Hash import SHA256
 from Crypto.PublicKey import ECC
 from Crypto.Signature import DSS, eddsa
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.errors import BadSignatureError
@@ -23,7 +23,7 @@ from quorumseal.proofs.signatures.keys import (
     PublicKey,
     Scheme,
 )
-from tests.conftest import DEEP
+from tests.harness.deep_parts import max_examples
 
 ED25519 = Ed25519PrivateKey(b"\x11" * 32)
 P256 = P256PrivateKey(b"\x12" * 32)
@@ -104,7 +104,7 @@ def test_keys_made_by_openssl_are_read_and_their_signatures_verified(kind: str, 
 
 
 @pytest.mark.slow
-@settings(max_examples=2000 if DEEP else 25)
+@max_examples(25, deep=2000)
 @given(st.binary(min_size=40, max_size=40), st.binary(max_size=80))
 def test_pycryptodome_agrees_about_ed25519(randomness: bytes, message: bytes) -> None:
     key = Ed25519PrivateKey(randomness[:32])
@@ -115,7 +115,7 @@ def test_pycryptodome_agrees_about_ed25519(randomness: bytes, message: bytes) ->
 
 
 @pytest.mark.slow
-@settings(max_examples=2000 if DEEP else 25)
+@max_examples(25, deep=2000)
 @given(
     st.integers(1, 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632550), st.binary(max_size=80)
 )

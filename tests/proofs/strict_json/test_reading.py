@@ -5,7 +5,7 @@ import json
 import sys
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.errors import FormatError
@@ -16,7 +16,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import (
     JsonValue,
     read_json,
 )
-from tests.conftest import DEEP
+from tests.harness.deep_parts import max_examples
 from tests.proofs.error_assertions import refuses
 
 REFUSED = [
@@ -182,7 +182,7 @@ def test_accepted_json_has_the_value_that_the_standard_library_reads(text: str) 
     assert value == json.loads(text)
 
 
-@settings(max_examples=10_000 if DEEP else 25)
+@max_examples(25, deep=10_000)
 @given(st.lists(st.sampled_from(["[", "]", "{", "}", '"', "\\", ",", "a"]), min_size=33, max_size=400))
 def test_excessive_nesting_is_refused_for_any_mix_of_brackets_quotes_and_escapes(pieces: list[str]) -> None:
     deepest = depth = 0

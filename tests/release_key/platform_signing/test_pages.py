@@ -9,7 +9,6 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.conftest import DEEP
 from tests.docs.guide import read_examples
 from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.release_key.platform_signing.formats import FORMATS, windows_program
@@ -23,7 +22,6 @@ DEB = """mkdir -p deb/DEBIAN; printf '%s\\n' 'Package: widget' 'Version: 1.0' 'A
 _MORE = {"quorumseal policy": " --yes", "helm push": " --plain-http", "helm pull": " --plain-http"}
 """Nobody sits at a terminal here, and the registry has no certificate."""
 pytestmark = pytest.mark.slow
-deep = pytest.mark.skipif(not DEEP, reason="only with --deep: test_formats.py has their signers")
 
 
 def commands_of(page: str) -> list[str]:
@@ -103,7 +101,7 @@ def test_the_commands_in_the_windows_signing_guide_succeed() -> None:
         alice.follow("sign-windows.md")
 
 
-@deep
+@pytest.mark.deep("guides")
 def test_the_commands_in_the_java_and_android_signing_guide_succeed() -> None:
     token = """mkdir tokens; echo "directories.tokendir = $PWD/tokens" >"$SOFTHSM2_CONF"
         echo 73915482 >../pin
@@ -112,7 +110,7 @@ def test_the_commands_in_the_java_and_android_signing_guide_succeed() -> None:
         alice.follow("sign-java.md", token, BUILDS["JAR"], BUILDS["APK"])
 
 
-@deep
+@pytest.mark.deep("guides")
 def test_apt_and_dnf_accept_packages_signed_by_following_the_linux_guide() -> None:
     with reading("rpmsign createrepo_c dnf apt-ftparchive gpg") as alice:
         alice.follow("sign-linux.md", BUILDS["RPM"], DEB)
@@ -126,7 +124,7 @@ def test_apt_and_dnf_accept_packages_signed_by_following_the_linux_guide() -> No
         """)
 
 
-@deep
+@pytest.mark.deep("guides")
 def test_the_commands_in_the_helm_and_image_signing_guide_succeed() -> None:
     image = 'tar -cf layer.tar widget; crane append --oci-empty-base -f layer.tar -t "$REGISTRY/widget:1.0"'
     with reading("helm gpg crane notation") as alice, serving(REGISTRY, alice.workshop):
@@ -137,7 +135,7 @@ def test_the_commands_in_the_helm_and_image_signing_guide_succeed() -> None:
         assert "notary.signature" in alice.workshop.run('notation list "$REGISTRY/widget:1.0"').out
 
 
-@deep
+@pytest.mark.deep("guides")
 def test_the_commands_in_the_git_tag_signing_guide_succeed() -> None:
     clone = """git config --global user.name alice; git config --global user.email alice@acme.example
         git init ../source; git -C ../source commit --allow-empty -m first"""

@@ -16,6 +16,10 @@ def acme(team: ProcessOrg, database_url: str) -> ProcessOrg:
     return team.create_organization(options=f"--database {database_url}")
 
 
+# This story runs once exactly as it does for users, because the fork server hides some bugs.
+@pytest.mark.parametrize(
+    "database_url", [pytest.param("sqlite", marks=pytest.mark.unforked), "postgresql"], indirect=True
+)
 def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessOrg) -> None:
     trusted = {(acme.computer(name) / ".quorumseal" / "trust.json").read_bytes() for name in THREE}
     assert len(trusted) == 1

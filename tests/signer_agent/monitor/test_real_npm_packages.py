@@ -15,7 +15,6 @@ from signer_agent.monitor.findings import Status
 from signer_agent.monitor.items import Location
 from signer_agent.monitor.npm import find_difference, read_packument
 from signer_agent.monitor.readers import registry_url
-from tests.conftest import DEEP
 from tests.harness.documents import subject
 from tests.harness.web import page, serving
 from tests.signer_agent.monitor.in_memory_monitor import MonitoredOrg
@@ -33,7 +32,7 @@ def download(url: str) -> bytes:
         return bytes(response.read())
 
 
-@pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
+@pytest.mark.deep("npm")
 def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path) -> None:
     require("npm")
     registry, served = registry_url(Location.parse("npm:chalk")), dict[str, bytes]()

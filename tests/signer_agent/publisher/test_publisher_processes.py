@@ -156,11 +156,9 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     eventually(lambda: team.states("1.0") == {"1.0": "delivered"})
 
 
-@pytest.mark.timeout(3600)
 def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
     org: ProcessOrg, count: Callable[..., int]
 ) -> None:
-    org.forks = True  # A deep run starts hundreds of commands.
     team, seed = Team(org, TARGET), random.randrange(1 << 32)
     choices, valid, revoked, kills = random.Random(seed), list[str](), list[str](), Counter[str]()
     print(f"seed {seed}")  # noqa: T201 - pytest shows this after a failure

@@ -6,7 +6,6 @@ A release needs two engineers and pia, who has only her phone.  Two engineers ca
 
 import os
 import re
-import time
 from base64 import b64encode
 from collections.abc import Callable
 from contextlib import closing
@@ -52,7 +51,7 @@ from tests.harness.documents import (
 from tests.harness.grpc_org import GrpcOrg, now
 from tests.harness.in_memory_org import POLICY, SETTINGS, first_proposal
 from tests.harness.keys import secret
-from tests.harness.waiting import MAX_WAIT_SECONDS
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 SCRIPT: Final = Finding(
     code="install-script",
@@ -83,11 +82,7 @@ def emailed_link(receiver: MailReceiver, name: str, subject: str) -> str:
         mails = (mail for mail in receiver.mails if name in mail["To"] and subject in mail["Subject"])
         return [link for mail in mails for link in re.findall(r"\S+/#\S+", mail.get_content())]
 
-    for _ in range(600):
-        if found := links():
-            return found[-1]
-        time.sleep(0.1)
-    raise AssertionError([(mail["To"], mail["Subject"]) for mail in receiver.mails])
+    return eventually(links, f"an email to {name} about {subject!r}", pause=0.1)[-1]
 
 
 class PhoneHarness(GrpcOrg):
