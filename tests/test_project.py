@@ -174,3 +174,15 @@ def test_the_page_of_limitations_has_at_most_twenty_short_entries_that_each_give
     for entry in entries:
         assert len(entry.split()) <= 160, entry
         assert "**What you can do:**" in entry, entry
+
+
+def test_no_file_imports_from_a_test_module() -> None:
+    """Helpers that several files need belong in ``tests/harness``, or in a module next to the tests."""
+    imports = [
+        f"{path.relative_to(ROOT)}:{node.lineno}"
+        for path in files_ending(".py")
+        if re.search(r"(?<!def )\btest_", source := path.read_text())  # Parsing every file would be slow.
+        for node in ast.walk(ast.parse(source))
+        if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
+    ]
+    assert imports == []

@@ -27,9 +27,9 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rul
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, SETTINGS
 from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
 from tests.harness.web import page, serving
-from tests.signer_agent.inspection.test_provenance import DIGEST as ATTESTED_DIGEST
-from tests.signer_agent.inspection.test_provenance import GITHUB as ATTESTATION
-from tests.signer_agent.inspection.test_provenance import SOURCE as ATTESTED_SOURCE
+from tests.signer_agent.inspection.sample_reports import DIGEST as ATTESTED_DIGEST
+from tests.signer_agent.inspection.sample_reports import GITHUB as ATTESTATION
+from tests.signer_agent.inspection.sample_reports import SOURCE as ATTESTED_SOURCE
 
 REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
 ASK = JobRequestParams(

@@ -9,9 +9,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-ROOT = Path(__file__).resolve().parents[2]
-RULES = ROOT / "deploy/monitoring/prometheus.rules.yml"
-ALERTS = {rule["alert"]: rule for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]}
+from tests.deploy.alert_rules import ALERTS, ROOT, RULES
+
 HEALTHY = {
     "quorumseal_serving": "1x30",
     'up{job="quorumseal"}': "1x30",

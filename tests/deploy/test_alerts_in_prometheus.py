@@ -32,14 +32,14 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 
 from coordinator.server.settings import DataDirectory, change_setting, read_settings
 from quorumseal.statements.size_limits import MIB, STATUS_WARNING_BYTES
-from tests.deploy.test_alerts import ALERTS, ROOT
+from tests.deploy.alert_rules import ALERTS, ROOT
 from tests.harness.fake_clock import skip_time
+from tests.harness.large_status_file import create_with_required_status, grow_status_file
 from tests.harness.object_storage import CREDENTIALS, running_object_storage
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
 from tests.harness.prometheus import Prometheus, running_prometheus
 from tests.harness.waiting import eventually
 from tests.harness.web import QuietHandler, http_server
-from tests.scenarios.commands.test_full_status_file import OldOrg
 
 PROBLEM_QUERIES: Final = {
     "faults": "max by (code) (quorumseal_fault)",
@@ -209,12 +209,11 @@ def the_webhook_receiver_stops(site: Site) -> Iterator[str]:
 @fires("StatusFileLarge")
 def years_of_releases_fill_the_status_file(site: Site) -> Iterator[str]:
     """The releases are synthetic outcomes that a new log inherits. The size limit is the real one."""
-    org = OldOrg(site.team)
-    site.targets = [org.monitor]
+    site.targets = [create_with_required_status(site.team)]
     site.team.stop()
     site.team.serve()
     site.watch()
-    org.grow_to(STATUS_WARNING_BYTES + MIB // 10)
+    grow_status_file(site.team, STATUS_WARNING_BYTES + MIB // 10)
     yield "The status file has reached 2.6 MiB"
 
 

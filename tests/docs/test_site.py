@@ -16,7 +16,7 @@ import pytest
 from playwright.sync_api import Page
 
 from docs.tools.site_search import open_site, search
-from tests.coordinator.dashboard.test_in_browser import AXE, CHROMIUM, VIOLATIONS
+from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
 
 ROOT = Path(__file__).parents[2]
 pytestmark = [

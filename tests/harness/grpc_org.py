@@ -4,7 +4,8 @@
 The members and the policy are those of ``in_memory_org``.
 """
 
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -47,7 +48,7 @@ from quorumseal.statements.notes import KeyBlock, RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.in_memory_org import ROLES, first_proposal, proposal_of
 from tests.harness.keys import owner, secret
-from tests.harness.waiting import MAX_WAIT_SECONDS
+from tests.harness.waiting import MAX_WAIT_SECONDS, wait_for_event
 
 TLS = make_self_signed([SERVER_NAME])
 METHODS = [method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
@@ -218,3 +219,16 @@ def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Env
     fields: dict[str, Any] = {field: Key.of(key.public) for field, key in keys.items()}
     payload = write_payload(Enrollment(**{"organisation": "acme", "name": owner(label), **fields, **changes}))
     return join_envelopes(sign_payload(payload, key) for key in keys.values())
+
+
+def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
+    """Start RPCs by sending only their headers, and never send the request bodies."""
+    over = threading.Event()
+    served.callback(over.set)
+
+    def nothing() -> Iterator[bytes]:
+        wait_for_event(over)
+        yield from ()
+
+    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
+    return [call.future(nothing(), metadata=token) for call in calls]

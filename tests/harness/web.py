@@ -4,7 +4,8 @@
 import socket
 import ssl
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 
@@ -70,3 +71,11 @@ def http_server(handler: Callable[..., BaseHTTPRequestHandler]) -> Iterator[str]
         finally:
             server.shutdown()
             join_thread(thread)
+
+
+def http_get(address: str, path: str) -> tuple[int, str]:
+    """Send a GET request to a local server, and return the status and the body of the response."""
+    with closing(HTTPConnection(address)) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.read().decode()

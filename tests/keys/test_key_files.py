@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -17,17 +16,8 @@ from quorumseal.keys.key_loader import (
     unlock_key,
 )
 from quorumseal.proofs.signatures.keys import PublicKey
+from tests.keys.harness import code_of, fail_if_prompted
 from tests.keys.ssh import make_key, run
-
-
-def code_of(action: Callable[[], object]) -> str:
-    with pytest.raises(UserFacingError) as refused:
-        action()
-    return refused.value.code
-
-
-def never() -> bytes:
-    raise AssertionError("nobody should be asked")
 
 
 @pytest.mark.parametrize("passphrase", [None, pytest.param(b"secret", marks=pytest.mark.slow)])
@@ -38,7 +28,9 @@ def test_a_new_key_file_is_private_to_its_owner_and_readable_by_openssl(
     made = create_key_file(str(file), passphrase)
     assert file.stat().st_mode & 0o777 == 0o600
     assert read_public_key(str(file)) == made.public
-    assert open_key(str(file), (lambda: passphrase) if passphrase else never).sign(b"x") == made.sign(b"x")
+    assert open_key(str(file), (lambda: passphrase) if passphrase else fail_if_prompted).sign(
+        b"x"
+    ) == made.sign(b"x")
     pem = run("openssl", "pkey", "-in", file, "-passin", "pass:secret", "-pubout")
     assert PublicKey.from_pem(pem) == made.public.classical
 
@@ -57,7 +49,7 @@ def test_an_openssh_key_file_signs_without_an_ssh_agent(tmp_path: Path, kind: st
     source = make_key(tmp_path / "key", kind, passphrase)
     public = read_public_key(source)
     assert public.fingerprint in run("ssh-keygen", "-l", "-f", source)
-    public.verify(open_key(source, passphrase.encode if passphrase else never).sign(b"x"), b"x")
+    public.verify(open_key(source, passphrase.encode if passphrase else fail_if_prompted).sign(b"x"), b"x")
 
 
 def test_a_passphrase_prompt_allows_three_attempts_and_a_passphrase_file_must_be_private(
@@ -94,7 +86,7 @@ def test_a_key_file_whose_public_key_does_not_match_its_private_key_is_refused(t
 
 @pytest.mark.parametrize("made", [("rsa", "", "-b", "1024"), ("ecdsa", "", "-b", "384")])
 def test_rsa_and_p384_key_files_are_refused(tmp_path: Path, made: tuple[str, ...]) -> None:
-    assert code_of(lambda: open_key(make_key(tmp_path / "key", *made), never)) == "key.unusable"
+    assert code_of(lambda: open_key(make_key(tmp_path / "key", *made), fail_if_prompted)) == "key.unusable"
 
 
 @pytest.mark.slow

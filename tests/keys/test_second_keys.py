@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from quorumseal.keys.key_loader import add_second_key, create_key_file, open_key, read_public_key
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.keys import HybridPrivateKey
+from tests.keys.harness import code_of, fail_if_prompted
 from tests.keys.ssh import add_to_agent, make_key, run
-from tests.keys.test_key_files import code_of, never
 
 BEGIN = b"-----BEGIN"
 
@@ -23,7 +23,7 @@ def test_both_keys_are_standard_pkcs8_under_the_same_passphrase(
 ) -> None:
     file = tmp_path / "key"
     made = create_key_file(str(file), passphrase)
-    opened = open_key(str(file), (lambda: passphrase) if passphrase else never)
+    opened = open_key(str(file), (lambda: passphrase) if passphrase else fail_if_prompted)
     assert isinstance(made, HybridPrivateKey)
     assert sign_payload(b"x", opened).is_signed_by(made.public)
     assert file.read_bytes().count(b"BEGIN ENCRYPTED PRIVATE KEY") == (2 if passphrase else 0)
@@ -49,7 +49,7 @@ def test_a_directory_with_both_files_can_be_moved(tmp_path: Path) -> None:
     source = add_second_key(make_key(tmp_path / "old" / "id"), tmp_path / "old")
     public = read_public_key(source)
     (tmp_path / "old").rename(tmp_path / "new")
-    assert open_key(str(tmp_path / "new" / Path(source).name), never).public == public
+    assert open_key(str(tmp_path / "new" / Path(source).name), fail_if_prompted).public == public
 
 
 def test_a_key_in_an_ssh_agent_signs_together_with_its_second_key(ssh_agent: Path) -> None:
@@ -58,7 +58,7 @@ def test_a_key_in_an_ssh_agent_signs_together_with_its_second_key(ssh_agent: Pat
     source = add_second_key(f"ssh-agent:{run('ssh-add', '-l').split()[1]}", ssh_agent)
     public = read_public_key(source)
     assert public.is_hybrid
-    assert sign_payload(b"x", open_key(source, never)).is_signed_by(public)
+    assert sign_payload(b"x", open_key(source, fail_if_prompted)).is_signed_by(public)
 
 
 def _other_second_pem(data: bytes, directory: Path) -> bytes:
@@ -84,19 +84,19 @@ def test_a_damaged_second_key_is_an_error_with_no_fallback_to_the_classical_key(
     create_key_file(str(tmp_path / "key"), None, is_hybrid=not is_separate)
     file = Path(add_second_key(str(tmp_path / "key"), tmp_path))
     file.write_bytes(damage(file.read_bytes(), tmp_path))
-    assert code_of(lambda: open_key(str(file), never)) == "key.second_key"
+    assert code_of(lambda: open_key(str(file), fail_if_prompted)) == "key.second_key"
 
 
 def test_a_lost_or_empty_second_key_file_is_reported_as_such(tmp_path: Path) -> None:
     file = Path(add_second_key(make_key(tmp_path / "id"), tmp_path))
     file.write_bytes(b"")
-    assert code_of(lambda: open_key(str(file), never)) == "key.second_key"
+    assert code_of(lambda: open_key(str(file), fail_if_prompted)) == "key.second_key"
     file.unlink()
-    assert code_of(lambda: open_key(str(file), never)) == "key.second_key"
+    assert code_of(lambda: open_key(str(file), fail_if_prompted)) == "key.second_key"
     assert code_of(lambda: read_public_key(str(file))) == "key.second_key"
 
 
 def test_a_second_key_file_that_names_itself_is_refused(tmp_path: Path) -> None:
     file = Path(add_second_key(make_key(tmp_path / "id"), tmp_path))
     file.write_text(file.read_text().replace("First key: id", f"First key: {file.name}"))
-    assert code_of(lambda: open_key(str(file), never)) == "key.unusable"
+    assert code_of(lambda: open_key(str(file), fail_if_prompted)) == "key.unusable"

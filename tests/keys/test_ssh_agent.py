@@ -12,13 +12,13 @@ from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import Scheme
 from tests.harness.keys import secret
+from tests.keys.harness import fail_if_prompted
 from tests.keys.ssh import SOFTHSM, add_to_agent, find_authenticator, make_key, run
-from tests.keys.test_key_files import never
 
 
 def scheme_that_signs(source: str) -> Scheme:
     public = read_public_key(source)
-    public.verify(open_key(source, never).sign(b"statement"), b"statement")
+    public.verify(open_key(source, fail_if_prompted).sign(b"statement"), b"statement")
     return public.scheme
 
 
@@ -32,12 +32,12 @@ def test_the_ssh_agent_signs_with_a_key_selected_by_fingerprint_or_by_file(
     assert source.removeprefix("ssh-agent:") in run("ssh-add", "-l")
     assert scheme_that_signs(source) == scheme_that_signs(file) == scheme
 
-    key = open_key(source, never)
+    key = open_key(source, fail_if_prompted)
     run("ssh-add", "-D")
     with pytest.raises(UserFacingError, match="did not sign"):
         key.sign(b"statement")
     with pytest.raises(UserFacingError, match="is not loaded in an ssh-agent"):
-        open_key(source, never)
+        open_key(source, fail_if_prompted)
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ def test_the_ssh_agent_signs_with_a_key_selected_by_fingerprint_or_by_file(
 def test_a_security_key_signs_through_the_ssh_agent(ssh_agent: Path, kind: str, scheme: Scheme) -> None:
     file = make_key(ssh_agent / "key", kind, "", "-w", find_authenticator())
     with pytest.raises(UserFacingError) as refused:
-        open_key(file, never)
+        open_key(file, fail_if_prompted)
     assert refused.value.command == f"ssh-add {file}"
     run("ssh-add", "-q", "-S", find_authenticator(), file)
     assert scheme_that_signs(file) == scheme
@@ -58,7 +58,7 @@ def test_a_security_key_that_needs_no_touch_signs_nothing(ssh_agent: Path) -> No
     )
     run("ssh-add", "-q", "-S", find_authenticator(), file)
     with pytest.raises(UserFacingError, match="returned an invalid signature"):
-        open_key(file, never).sign(b"statement")
+        open_key(file, fail_if_prompted).sign(b"statement")
 
 
 @pytest.mark.slow

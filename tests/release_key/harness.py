@@ -16,6 +16,7 @@ from signer_agent.release_key.signing_host import create_host_state, handle_sign
 from tests.harness.documents import START, names, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import key, secret
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 IMAGE = replace(subject("widget-image", b"manifest"), uri="oci://registry.acme.example/widget:1.0")
 RULES = tuple(replace(rule, products=names("widget gadget")) for rule in POLICY.rules)
@@ -46,3 +47,18 @@ class ReleaseKeyHarness:
             messages_of("acme", asked, policy, self.key.public), self.sign(self.question(asked)), strict=True
         )
         return files_of("acme", asked, policy, self.key.public, dict(made))
+
+
+def set_up_release_key(team: ProcessOrg) -> tuple[list[str], list[str]]:
+    """Follow the instructions of ``release-key create``, and return its two sets of consumer commands."""
+    team.create_organization(options="--publish-to web")
+    team.copy_to("keeper", team.computer("consumer") / "trust.json")
+    shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
+    _, settings, policy, checks, compare = (part.splitlines() for part in shown.split("\n\n"))
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
+        file.write("\n".join(["", *settings[-2:]]))
+    present = team.run("alice", "policy show --toml").out
+    (team.computer("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
+    team.run("alice", "policy edit policy.toml --yes")
+    assert "signs widget for other tools" in team.sign_proposal("bob").text
+    return checks, compare

@@ -3,11 +3,10 @@
 
 import fcntl
 import gzip
-import io
 import subprocess
 import sys
 import tarfile
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -15,43 +14,33 @@ from typing import Any
 import pytest
 
 import quorumseal
-from quorumseal.cli.main import main
-from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
-from quorumseal.kernel.policy import ReleaseKey, Root
-from quorumseal.kernel.signers import Key
+from quorumseal.kernel.policy import Root
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.keys.key_loader import create_key_file
-from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.release_key.platform_statement import write_statement
 from quorumseal.release_key.signing_protocol import SignRequest
 from signer_agent.release_key.platform_signing import archive, signing, unpacker
-from signer_agent.release_key.platform_signing.signing import sign_platform_files
-from signer_agent.release_key.signing_host import create_host_state, open_sign_request
-from tests.harness.documents import MINUTE, names, need, revoked_keys, signer, subject
+from signer_agent.release_key.signing_host import open_sign_request
+from tests.harness.documents import MINUTE, need, revoked_keys, signer, subject
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
 from tests.harness.keys import secret
-from tests.harness.process_org import CommandResult
 from tests.release_key.harness import IMAGE, RULES, listing
 from tests.release_key.platform_signing.harness import EXAMPLE
+from tests.release_key.platform_signing_host import (
+    BUNDLE,
+    FILES,
+    SIGNS,
+    STATEMENT,
+    Member,
+    PlatformSigningHost,
+    tar_of,
+    unpack_answer,
+)
 
-FILES = {"widget.exe": b"MZ", "docs/read me (1).txt": b"Hello"}
-BUNDLE, STATEMENT = "widget@1.0.quorumseal.json", "widget@1.0.signed-copies.json"
-SIGNS = 'case $1 in *.exe) printf +signed >>"$1" ;; *.txt) echo sig >"$1.asc" ;; esac'
 VERIFY = "verify signed --trust trust.json --platform-signed"
-Member = tuple[str | tarfile.TarInfo, bytes]
-
-
-def tar_of(members: Iterable[Member]) -> bytes:
-    with tarfile.open(fileobj=(data := io.BytesIO()), mode="w") as packed:
-        for name, content in members:
-            member = tarfile.TarInfo(name) if isinstance(name, str) else name
-            member.size = len(content)
-            packed.addfile(member, io.BytesIO(content))
-    return data.getvalue()
 
 
 def special(name: str, kind: bytes) -> Member:
@@ -60,76 +49,15 @@ def special(name: str, kind: bytes) -> Member:
     return member, b""
 
 
-class Site:
-    """An organization, its signing host, and a consumer, all in the current directory."""
-
-    def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
-        self.capture, self.key = capture, secret("release")
-        self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
-        self.since = self.org.now
-        self.pin_active_policy()
-        Path("trust.json").write_bytes(write_file(self.org.trust))
-        self.write_script(SIGNS)
-
-    def pin_active_policy(self) -> None:
-        """Put the signing host in the state that it has after the coordinator has sent the policy."""
-        create_host_state(Path(), replace(self.org.trust, oldest_policy=self.org.state.policy.digest))
-
-    def write_script(self, body: str) -> None:
-        Path("sign").write_text(f'#!/bin/sh\necho "$1" >>started\n{body}\n')
-        Path("sign").chmod(0o700)
-
-    def list_key_file(self) -> PublicKey:
-        key = create_key_file("release.key", None).public
-        self.org.change(release_keys=(ReleaseKey(key=Key.of(key), products=names("widget")),))
-        self.org.cosign_checkpoint()
-        self.pin_active_policy()
-        return key
-
-    def release(self, **changes: Any) -> Request:
-        return self.org.release(**{"artifacts": tuple(subject(*file) for file in FILES.items())} | changes)
-
-    def pack(self, asked: Request, files: Iterable[Member] = FILES.items()) -> bytes:
-        return tar_of([(BUNDLE, self.org.bundle(asked)), ("status.json", self.org.status_file()), *files])
-
-    def sign(self, given: bytes, clock: Callable[[], datetime] = now) -> dict[str, bytes]:
-        Path("given").write_bytes(given)
-        with Path("given").open("rb") as stream, Path("answer").open("wb") as answer:
-            sign_platform_files(stream, answer, Path(), self.key, Path("sign"), clock, since=self.since)
-        return unpack_answer()
-
-    def refuse(
-        self, given: bytes, clock: Callable[[], datetime] = now, *, started: bool = False
-    ) -> QuorumsealError:
-        with pytest.raises(QuorumsealError) as refused:
-            self.sign(given, clock)
-        assert (Path("answer").read_bytes(), Path("started").exists()) == (b"", started)
-        return refused.value
-
-    def run(self, line: str) -> CommandResult:
-        return CommandResult(main(line.split()), *self.capture.readouterr())
-
-    def code_of(self, line: str) -> str:
-        Path("status.json").write_bytes(self.org.status_file())
-        return str(self.run(f"{line} --json").json.get("code"))
-
-
-def unpack_answer() -> dict[str, bytes]:
-    with tarfile.open("answer") as packed:
-        files = {info.name: (packed.extractfile(info) or io.BytesIO()).read() for info in packed}
-    for name, content in files.items():
-        Path("signed", name).parent.mkdir(parents=True, exist_ok=True)
-        Path("signed", name).write_bytes(content)
-    return files
-
-
 @pytest.fixture
-def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Site:
+def site(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> PlatformSigningHost:
     monkeypatch.chdir(tmp_path)
-    return Site(capsys)
+    return PlatformSigningHost(capsys)
 
 
-def test_a_release_from_before_the_script_was_set_up_is_not_signed(site: Site) -> None:
+def test_a_release_from_before_the_script_was_set_up_is_not_signed(site: PlatformSigningHost) -> None:
     request = site.release()
     site.since = request.signed_at + MINUTE
     assert site.refuse(site.pack(request)).code == "sign.too_old"
@@ -137,13 +65,15 @@ def test_a_release_from_before_the_script_was_set_up_is_not_signed(site: Site) -
     assert site.sign(site.pack(request))["widget.exe"] == b"MZ+signed"
 
 
-def test_a_script_cannot_be_used_without_saying_when_it_was_set_up(site: Site) -> None:
+def test_a_script_cannot_be_used_without_saying_when_it_was_set_up(site: PlatformSigningHost) -> None:
     refused = site.run("release-key sign . --script sign")
     assert (refused.exit, "--script requires --since" in refused.text) == (2, True)
 
 
 @pytest.mark.parametrize("product", ["widget", "gadget"])
-def test_a_key_that_two_products_share_never_starts_the_script(site: Site, product: str) -> None:
+def test_a_key_that_two_products_share_never_starts_the_script(
+    site: PlatformSigningHost, product: str
+) -> None:
     site.org.change(release_keys=listing(products="widget gadget"))
     site.org.cosign_checkpoint()
     site.pin_active_policy()
@@ -157,7 +87,7 @@ def test_the_example_script_serves_only_its_own_product(product: str, exit_code:
 
 
 def test_sign_returns_files_that_verify_accepts_only_with_the_platform_signed_option(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: PlatformSigningHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = site.release()
     key = site.list_key_file()
@@ -188,7 +118,7 @@ def test_sign_returns_files_that_verify_accepts_only_with_the_platform_signed_op
 
 
 def test_the_script_gets_each_file_alone_under_a_harmless_name_and_each_image_by_its_digest(
-    site: Site,
+    site: PlatformSigningHost,
 ) -> None:
     site.write_script('echo "$QUORUMSEAL_PRODUCT $QUORUMSEAL_VERSION $(ls -A "${1%/*}")" >>seen')
     site.sign(site.pack(site.release(artifacts=(*(subject(*file) for file in FILES.items()), IMAGE))))
@@ -219,7 +149,7 @@ EXE, TEXT = FILES.items()
     ],
 )
 def test_the_script_does_not_run_unless_the_archive_has_exactly_the_approved_files(
-    site: Site, files: Sequence[Member], words: str
+    site: PlatformSigningHost, files: Sequence[Member], words: str
 ) -> None:
     said = str(site.refuse(site.pack(site.release(), files)))
     assert words in said
@@ -227,7 +157,7 @@ def test_the_script_does_not_run_unless_the_archive_has_exactly_the_approved_fil
 
 
 @pytest.mark.slow
-def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: Site) -> None:
+def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: PlatformSigningHost) -> None:
     whole, huge = site.pack(site.release()), tarfile.TarInfo("widget.exe")
     huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
     for given in b"", b"x" * 9999, tar_of([]), whole[:700], whole[: start + 513], gzip.compress(whole):
@@ -235,14 +165,14 @@ def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: Site) 
     assert "is larger than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
 
 
-def test_a_sparse_file_in_the_archive_is_refused(site: Site) -> None:
+def test_a_sparse_file_in_the_archive_is_refused(site: PlatformSigningHost) -> None:
     holes = tarfile.TarInfo("widget.exe")
     holes.pax_headers = {"GNU.sparse.map": "0,2", "GNU.sparse.size": str(1 << 20)}
     assert "not a regular file" in str(site.refuse(site.pack(site.release(), [TEXT, (holes, b"MZ")])))
 
 
 def test_the_unpacker_inherits_no_secrets_from_the_environment(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: PlatformSigningHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Path("spy.py").write_text("import os\nopen('spied', 'w').write(str(os.environ))")
     monkeypatch.setattr(unpacker, "__file__", "spy.py")
@@ -262,13 +192,13 @@ def test_the_unpacker_inherits_no_secrets_from_the_environment(
     ],
 )
 def test_the_script_does_not_run_for_an_ineligible_release_such_as_break_glass(
-    site: Site, changes: dict[str, Any], code: str
+    site: PlatformSigningHost, changes: dict[str, Any], code: str
 ) -> None:
     assert site.refuse(site.pack(site.release(**changes))).code == code
 
 
 def test_the_script_does_not_run_for_a_file_name_with_a_command_injection(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: PlatformSigningHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     evil = ("x%(touch pwned).rpm", b"rpm")
     with monkeypatch.context() as careless:  # an honest coordinator would not take the request
@@ -277,7 +207,7 @@ def test_the_script_does_not_run_for_a_file_name_with_a_command_injection(
     assert site.refuse(given).code == "request.name_character"
 
 
-def test_the_script_does_not_run_for_a_bundle_without_a_quorum(site: Site) -> None:
+def test_the_script_does_not_run_for_a_bundle_without_a_quorum(site: PlatformSigningHost) -> None:
     bundle = read_file(site.org.bundle(site.release()), Bundle)
     request, first, _, commit = bundle.entries
     short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
@@ -287,7 +217,7 @@ def test_the_script_does_not_run_for_a_bundle_without_a_quorum(site: Site) -> No
 
 @pytest.mark.parametrize(("checks", "started"), [(0, False), (1, False), (2, True)])
 def test_signing_is_aborted_if_the_host_learns_of_a_revocation_midway(
-    site: Site, checks: int, started: bool
+    site: PlatformSigningHost, checks: int, started: bool
 ) -> None:
     given, other = site.pack(site.release()), site.org.release("2.0")
     site.org.release(action="revoke", artifacts=())
@@ -302,7 +232,7 @@ def test_signing_is_aborted_if_the_host_learns_of_a_revocation_midway(
     assert site.refuse(given, clock, started=started).code == "release.revoked"
 
 
-def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Site) -> None:
+def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: PlatformSigningHost) -> None:
     given = site.pack(site.release())
     site.org.release(action="revoke", artifacts=())
     assert site.refuse(given, lambda: now() + 90 * MINUTE).code == "status.stale"
@@ -310,7 +240,9 @@ def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Sit
 
 
 @pytest.mark.parametrize("new_root", [None, replace(ROOT, quorum=(need("root", 1),))], ids=["policy", "root"])
-def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: Root | None) -> None:
+def test_the_pipeline_cannot_introduce_a_policy_or_a_root(
+    site: PlatformSigningHost, new_root: Root | None
+) -> None:
     """Two removed administrators use their old keys before the signing host learns of their removal."""
     forgers = InMemoryOrg(at=site.org.now, release_keys=listing(), rules=RULES)
     accomplices = (signer("mallory", "engineering"), signer("trudy", "security"))
@@ -326,7 +258,7 @@ def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: 
     assert site.sign(site.pack(site.release()))["widget.exe"] == b"MZ+signed"
 
 
-def test_a_status_file_that_becomes_stale_during_a_slow_upload_is_refused(site: Site) -> None:
+def test_a_status_file_that_becomes_stale_during_a_slow_upload_is_refused(site: PlatformSigningHost) -> None:
     times = iter([now(), now() + 90 * MINUTE])
     assert site.refuse(site.pack(site.release()), times.__next__).code == "status.stale"
 
@@ -345,7 +277,9 @@ def test_a_status_file_that_becomes_stale_during_a_slow_upload_is_refused(site: 
         f'touch "${{1%/*}}/{BUNDLE}"',
     ],
 )
-def test_a_failing_script_returns_no_files_leaks_no_pin_and_can_be_retried(site: Site, body: str) -> None:
+def test_a_failing_script_returns_no_files_leaks_no_pin_and_can_be_retried(
+    site: PlatformSigningHost, body: str
+) -> None:
     given = site.pack(site.release())
     site.write_script(f"echo PIN 4711; echo PIN 4711 >&2; {body}")
     refused = site.refuse(given, started=True)
@@ -358,14 +292,14 @@ def test_a_failing_script_returns_no_files_leaks_no_pin_and_can_be_retried(site:
     assert b"PIN 4711" not in Path("answer").read_bytes()
 
 
-def test_a_script_that_is_not_executable_is_reported(site: Site) -> None:
+def test_a_script_that_is_not_executable_is_reported(site: PlatformSigningHost) -> None:
     Path("sign").chmod(0o600)
     assert "could not be started" in str(site.refuse(site.pack(site.release())))
 
 
 @pytest.mark.slow
 def test_a_script_that_hangs_is_killed_with_its_child_processes(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: PlatformSigningHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(signing, "MAX_SECONDS", 1.0)
     site.write_script("exec 9>held; flock 9; sleep 9999 & wait")
@@ -374,8 +308,8 @@ def test_a_script_that_hangs_is_killed_with_its_child_processes(
         fcntl.flock(held, fcntl.LOCK_EX)  # it would wait for ever if the child lived
 
 
-def restate(label: str, version: str = "1.0") -> Callable[[Site, Request], object]:
-    def change(site: Site, asked: Request) -> None:
+def restate(label: str, version: str = "1.0") -> Callable[[PlatformSigningHost, Request], object]:
+    def change(site: PlatformSigningHost, asked: Request) -> None:
         about = asked if version == asked.version else site.release(version=version)
         shipped = [subject("widget.exe", b"MZ+signed")]
         Path("signed", STATEMENT).write_bytes(write_statement(about, shipped, secret(label)))
@@ -383,16 +317,16 @@ def restate(label: str, version: str = "1.0") -> Callable[[Site, Request], objec
     return change
 
 
-def revoke_key(site: Site, _: Request) -> None:
+def revoke_key(site: PlatformSigningHost, _: Request) -> None:
     site.org.change(release_keys=(), revoked_keys=revoked_keys("release", site.org.state.witness_state.head))
 
 
-def replace_key(site: Site, _: Request) -> None:
+def replace_key(site: PlatformSigningHost, _: Request) -> None:
     """A retired key is no longer protected, and its former operator may have kept a copy."""
     site.org.change(release_keys=listing("other"))
 
 
-def leave_a_file_out(site: Site, asked: Request) -> None:
+def leave_a_file_out(site: PlatformSigningHost, asked: Request) -> None:
     """A thief signs a statement that omits a file. The rest would appear to be the approved release."""
     for path in Path("signed/docs").iterdir():
         path.unlink()
@@ -400,18 +334,18 @@ def leave_a_file_out(site: Site, asked: Request) -> None:
     Path("signed", STATEMENT).write_bytes(write_statement(asked, [subject(*EXE)], site.key))
 
 
-def call_a_file_an_image(site: Site, asked: Request) -> None:
+def call_a_file_an_image(site: PlatformSigningHost, asked: Request) -> None:
     leave_a_file_out(site, asked)
     shipped = [subject(*EXE), replace(subject(*TEXT), uri=IMAGE.uri)]
     Path("signed", STATEMENT).write_bytes(write_statement(asked, shipped, site.key))
 
 
-def list_for_gadget(site: Site, asked: Request) -> None:
+def list_for_gadget(site: PlatformSigningHost, asked: Request) -> None:
     site.org.change(release_keys=(*listing(), *listing("other", "gadget")))
     restate("other")(site, asked)
 
 
-def revoke_the_copy(site: Site, _: Request) -> None:
+def revoke_the_copy(site: PlatformSigningHost, _: Request) -> None:
     site.org.release("0.9", artifacts=(subject("widget.exe", b"MZ+signed"),))
     site.org.release("0.9", "revoke", artifacts=(subject("widget.exe", b"MZ+signed"),))
 
@@ -439,7 +373,7 @@ def revoke_the_copy(site: Site, _: Request) -> None:
     ],
 )
 def test_platform_signed_files_verify_only_with_the_release_key_statement_and_a_valid_release(
-    site: Site, attack: Callable[[Site, Request], object], code: str
+    site: PlatformSigningHost, attack: Callable[[PlatformSigningHost, Request], object], code: str
 ) -> None:
     site.sign(site.pack(asked := site.release()))
     attack(site, asked)
@@ -447,7 +381,7 @@ def test_platform_signed_files_verify_only_with_the_release_key_statement_and_a_
     assert site.code_of(VERIFY) == code
 
 
-def test_platform_signed_files_of_a_break_glass_release_do_not_verify(site: Site) -> None:
+def test_platform_signed_files_of_a_break_glass_release_do_not_verify(site: PlatformSigningHost) -> None:
     asked = site.release(action="break-glass")
     Path("signed").mkdir()
     Path("signed", BUNDLE).write_bytes(site.org.bundle(asked))
@@ -457,7 +391,7 @@ def test_platform_signed_files_of_a_break_glass_release_do_not_verify(site: Site
 
 
 def test_platform_signed_verification_applies_other_options_and_reports_only_changed_files(
-    site: Site,
+    site: PlatformSigningHost,
 ) -> None:
     site.sign(site.pack(site.release()))
     assert site.code_of(f"{VERIFY} --version 2.0") == "release.other"

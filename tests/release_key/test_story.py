@@ -12,21 +12,7 @@ from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
-
-
-def set_up_release_key(team: ProcessOrg) -> tuple[list[str], list[str]]:
-    """Follow the instructions of ``release-key create``, and return its two sets of consumer commands."""
-    team.create_organization(options="--publish-to web")
-    team.copy_to("keeper", team.computer("consumer") / "trust.json")
-    shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
-    _, settings, policy, checks, compare = (part.splitlines() for part in shown.split("\n\n"))
-    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
-        file.write("\n".join(["", *settings[-2:]]))
-    present = team.run("alice", "policy show --toml").out
-    (team.computer("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
-    team.run("alice", "policy edit policy.toml --yes")
-    assert "signs widget for other tools" in team.sign_proposal("bob").text
-    return checks, compare
+from tests.release_key.harness import set_up_release_key
 
 
 @pytest.mark.slow

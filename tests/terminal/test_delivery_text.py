@@ -13,13 +13,13 @@ from quorumseal.terminal.record_screen import draw_list, draw_next_steps
 from quorumseal.terminal.summary_line import Viewer, next_commands
 from tests.harness.org_with_findings import OrgWithFindings
 from tests.rules.delivery_helpers import report, with_targets
-from tests.terminal.test_record_screen import CAROL, drawn
+from tests.terminal.harness import CAROL, render
 
 
 def test_the_screen_after_the_last_approval_says_who_will_deliver_where() -> None:
     org = OrgWithFindings(**with_targets())
     org.release()
-    assert drawn(lambda screen: draw_next_steps(screen, org.record(), CAROL)).strip() == dedent("""\
+    assert render(lambda screen: draw_next_steps(screen, org.record(), CAROL)).strip() == dedent("""\
         Deliveries
           ○ index  pub will deliver it
           ○ site   deployer will deliver it
@@ -56,7 +56,7 @@ def test_a_list_shows_the_most_urgent_delivery_of_each_release() -> None:
         report(org, request, f"started {outcome}")
         report(org, request, "started delivered", "deployer", "site")
     records = [org.record("1.0"), org.record("1.1")]
-    assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
+    assert render(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
         ✓ widget@1.0  approved; reported delivered
         ! widget@1.1  approved; delivery refused
         """)

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-from collections.abc import Callable
 from datetime import timedelta
-from io import StringIO
 from textwrap import dedent
 
 import pytest
@@ -11,14 +9,12 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next_steps, draw_record, draw_review
-from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import next_commands, verdict_line
 from quorumseal.terminal.times import duration_text
 from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
 from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
-
-CAROL = Viewer(name="carol")
+from tests.terminal.harness import CAROL, render
 
 
 @pytest.fixture(autouse=True)
@@ -26,19 +22,13 @@ def _eighty_columns(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(layout, "PLAIN_WIDTH", 79)
 
 
-def drawn(draw: Callable[[Screen], object]) -> str:
-    draw(Screen(stream := StringIO()))
-    assert max(map(len, stream.getvalue().splitlines())) < 80
-    return stream.getvalue()
-
-
 def review(org: OrgWithFindings, *found: Finding) -> str:
     record = org.record()
-    return drawn(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
+    return render(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
 
 
 def show(org: OrgWithFindings) -> str:
-    return drawn(lambda screen: draw_record(screen, org.record(), CAROL))
+    return render(lambda screen: draw_record(screen, org.record(), CAROL))
 
 
 def test_an_approval_by_a_revoked_key_is_shown_as_revoked_and_not_as_missing() -> None:
@@ -55,7 +45,7 @@ def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order(
     address = Finding(
         code="address", mark=Severity.WARNING, says="A new address", quotes=("https://x.example",)
     )
-    last = drawn(lambda screen: draw_next_steps(screen, org.record(), CAROL))
+    last = render(lambda screen: draw_next_steps(screen, org.record(), CAROL))
     assert review(org, BUILT, address) + last == dedent("""\
         ○ widget 1.0 is waiting for you or dan. The deadline is in 3 days.
         ✗ This request has 2 warnings. Discuss them with the requester before you
@@ -137,7 +127,7 @@ def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> No
 
         To download the bundle:  quorumseal fetch widget@1.0
         """)
-    assert org.record().main_request in drawn(
+    assert org.record().main_request in render(
         lambda screen: draw_record(screen, org.record(), CAROL, explain=True)
     )
 
@@ -248,7 +238,7 @@ def test_the_list_shows_a_row_for_each_release_and_its_other_open_requests() -> 
     org.approve(org.submit_request(version="10.0"), "alice", notes=org.decision_notes(SCRIPT))
     org.reject(org.submit_request(version="2.0"), "dan")
     records = [org.record(version) for version in ("1.0", "10.0", "2.0")]
-    assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
+    assert render(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
         ! widget@1.0   still valid
           ○ The hold on widget 1.0 is waiting for you or dan. The deadline is in 3
             days.

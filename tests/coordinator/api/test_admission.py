@@ -18,9 +18,8 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rpc.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE, write_duration, write_envelope
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
-from tests.coordinator.api.test_dispatch import open_silent_calls
 from tests.harness.documents import sign
-from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, token_of
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, open_silent_calls, token_of
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import secret
 from tests.harness.waiting import eventually

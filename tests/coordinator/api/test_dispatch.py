@@ -6,7 +6,6 @@ import random
 import socket
 import ssl
 import threading
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -21,21 +20,8 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Evidence
 from tests.harness.documents import sign
-from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, token_of
-from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
-
-
-def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
-    """Start RPCs by sending only their headers, and never send the request bodies."""
-    over = threading.Event()
-    served.callback(over.set)
-
-    def nothing() -> Iterator[bytes]:
-        wait_for_event(over)
-        yield from ()
-
-    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
-    return [call.future(nothing(), metadata=token) for call in calls]
+from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, open_silent_calls, token_of
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 
 @pytest.mark.slow

@@ -21,17 +21,14 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.replay.ceremony_state import load_ceremony
-from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, download_artifact, upload_artifact
+from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, upload_artifact
 from quorumseal.rpc.transport import ArtifactChunk
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
-from quorumseal.statements.notes import RequestNotes
+from tests.coordinator.artifacts.harness import LARGE, cancel, download, request_files, upload
 from tests.harness.agents import code_of
-from tests.harness.documents import DAY, rejection, request, sign, subject
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
-from tests.harness.in_memory_org import ROLES
 from tests.harness.keys import secret
 
-LARGE = os.urandom(CHUNK_BYTES + 1000)
 FIRST, SECOND, THIRD = (bytes([number]) * 4 * MIB for number in range(3))
 
 
@@ -43,38 +40,10 @@ def org(tmp_path: Path) -> Iterator[GrpcOrg]:
         yield running
 
 
-def ask(
-    org: GrpcOrg, *files: bytes, version: str = "1.0", by: str = "rita", action: str = "release"
-) -> Request:
-    artifacts = tuple(subject(f"file-{number}", content) for number, content in enumerate(files))
-    notes = RequestNotes(deadline=now() + DAY).to_json()
-    asked = request(by, org.state.policy, now(), action, version=version, artifacts=artifacts, notes=notes)
-    org.link(by).submit(sign(asked, by), ())
-    return asked
-
-
-def cancel(org: GrpcOrg, asked: Request) -> None:
-    org.link("carol").submit(rejection("carol", asked, now(), ROLES), ())
-
-
-def upload(org: GrpcOrg, asked: Request, content: bytes, by: str = "rita") -> str | None:
-    """Upload a file, and return the error code if that fails."""
-    Path("upload").write_bytes(content)
-    return code_of(lambda: upload_artifact(org.link(by), asked.digest, sha256(content).digest(), "upload"))
-
-
 def begin(org: GrpcOrg, asked: Request, content: bytes, by: str = "rita") -> int:
     """Upload all but the last byte of a file's first chunk."""
     chunk = ArtifactChunk(size=len(content), data=content[: CHUNK_BYTES - 1])
     return org.link(by).put_artifact(asked.digest, sha256(content).digest(), 0, chunk)
-
-
-def download(org: GrpcOrg, content: bytes, by: str = "alice") -> str | None:
-    """Download a file, and return the error code if that fails."""
-    Path("download").unlink(missing_ok=True)
-    code = code_of(lambda: download_artifact(org.link(by), sha256(content).digest(), "download"))
-    assert code is not None or Path("download").read_bytes() == content
-    return code
 
 
 def bytes_on_disk(org: GrpcOrg) -> int:
@@ -89,14 +58,14 @@ def restart(org: GrpcOrg, **changes: Any) -> None:
 
 @pytest.mark.parametrize("content", [b"", b"small", FIRST, LARGE], ids=len)
 def test_a_signer_downloads_what_the_requester_uploaded(org: GrpcOrg, content: bytes) -> None:
-    assert upload(org, ask(org, content), content) is None
+    assert upload(org, request_files(org, content), content) is None
     assert download(org, content) is None
     assert bytes_on_disk(org) == len(content)
     assert org.artifact_directory.joinpath("sha256").stat().st_mode & 0o077 == 0
 
 
 def test_an_interrupted_upload_resumes_after_a_restart(org: GrpcOrg) -> None:
-    asked, seen = ask(org, LARGE), list[int]()
+    asked, seen = request_files(org, LARGE), list[int]()
     assert [begin(org, asked, LARGE), begin(org, asked, LARGE)] == [CHUNK_BYTES - 1] * 2
     assert download(org, LARGE) == "storage.missing"
     restart(org)
@@ -108,7 +77,7 @@ def test_an_interrupted_upload_resumes_after_a_restart(org: GrpcOrg) -> None:
 
 
 def test_only_the_requester_uploads_until_the_release_is_approved(org: GrpcOrg) -> None:
-    asked = ask(org, b"good")
+    asked = request_files(org, b"good")
     assert upload(org, asked, b"good", by="dan") == "storage.not_allowed"
     assert bytes_on_disk(org) == 0
     org.approve(asked)
@@ -117,7 +86,7 @@ def test_only_the_requester_uploads_until_the_release_is_approved(org: GrpcOrg) 
 
 
 def test_an_auditor_can_neither_download_nor_upload(org: GrpcOrg) -> None:
-    asked = org.approve(ask(org, b"good"))
+    asked = org.approve(request_files(org, b"good"))
     assert upload(org, asked, b"good") is None
     invitation = org.invite("erin", auditor=True)
     org.link(invitation.key).enroll(enrollment_of("erin", invitation.key, key=None))
@@ -128,12 +97,14 @@ def test_an_auditor_can_neither_download_nor_upload(org: GrpcOrg) -> None:
 
 
 def test_only_the_files_of_a_live_release_request_are_accepted(org: GrpcOrg) -> None:
-    asked = ask(org, b"good")
+    asked = request_files(org, b"good")
     assert upload(org, asked, b"other") == "storage.unnamed"
     cancel(org, asked)
     assert upload(org, asked, b"good") == "storage.ended"
-    org.approve(ask(org, b"good", version="2.0"))
-    assert upload(org, ask(org, b"good", version="2.0", action="revoke"), b"good") == "storage.unnamed"
+    org.approve(request_files(org, b"good", version="2.0"))
+    assert (
+        upload(org, request_files(org, b"good", version="2.0", action="revoke"), b"good") == "storage.unnamed"
+    )
     assert bytes_on_disk(org) == 0
 
 
@@ -146,7 +117,9 @@ def test_only_the_files_of_a_live_release_request_are_accepted(org: GrpcOrg) -> 
     ],
 )
 def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: list[str]) -> None:
-    put = wire.PutArtifactRequest(request_digest=ask(org, b"good").digest, digest=digest, size=1, data=b"x")
+    put = wire.PutArtifactRequest(
+        request_digest=request_files(org, b"good").digest, digest=digest, size=1, data=b"x"
+    )
     calls = {"PutArtifact": put, "GetArtifact": wire.GetArtifactRequest(digest=digest)}
     errors = [
         error_of(call_raw_rpc, org, method, message.SerializeToString(), token_of("rita"))
@@ -167,7 +140,7 @@ def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: l
     ids=["wrong bytes", "more than announced", "huge file", "huge chunk"],
 )
 def test_a_bad_chunk_leaves_nothing_behind(org: GrpcOrg, size: int, data: bytes, code: str) -> None:
-    asked, chunk = ask(org, b"good"), ArtifactChunk(size=size, data=data)
+    asked, chunk = request_files(org, b"good"), ArtifactChunk(size=size, data=data)
     assert (
         code_of(lambda: org.link("rita").put_artifact(asked.digest, sha256(b"good").digest(), 0, chunk))
         == code
@@ -177,7 +150,7 @@ def test_a_bad_chunk_leaves_nothing_behind(org: GrpcOrg, size: int, data: bytes,
 
 
 def test_nobody_can_corrupt_the_partial_upload_of_someone_else(org: GrpcOrg) -> None:
-    asked = org.approve(ask(org, LARGE))
+    asked = org.approve(request_files(org, LARGE))
     org.link("dan").put_artifact(
         asked.digest, sha256(LARGE).digest(), 0, ArtifactChunk(size=len(LARGE), data=b"x")
     )
@@ -186,7 +159,7 @@ def test_nobody_can_corrupt_the_partial_upload_of_someone_else(org: GrpcOrg) -> 
 
 
 def test_uploading_again_repairs_a_damaged_file(org: GrpcOrg) -> None:
-    upload(org, asked := ask(org, b"good"), b"good")
+    upload(org, asked := request_files(org, b"good"), b"good")
     (org.artifact_directory / "sha256" / sha256(b"good").hexdigest()).write_bytes(b"evil")
     assert download(org, b"good") == "storage.damaged"
     assert upload(org, asked, b"good") is None
@@ -194,7 +167,7 @@ def test_uploading_again_repairs_a_damaged_file(org: GrpcOrg) -> None:
 
 
 def test_a_release_has_a_size_limit(org: GrpcOrg) -> None:
-    asked = ask(org, FIRST, SECOND, THIRD)
+    asked = request_files(org, FIRST, SECOND, THIRD)
     assert [upload(org, asked, file) for file in (FIRST, SECOND, THIRD)] == [
         None,
         None,
@@ -203,12 +176,14 @@ def test_a_release_has_a_size_limit(org: GrpcOrg) -> None:
 
 
 def test_the_quota_counts_stored_and_partial_files_across_restarts(org: GrpcOrg) -> None:
-    first, second, third = (ask(org, file, version=f"{file[0]}.1") for file in (FIRST, SECOND, THIRD))
+    first, second, third = (
+        request_files(org, file, version=f"{file[0]}.1") for file in (FIRST, SECOND, THIRD)
+    )
     upload(org, first, FIRST)
     begin(org, second, SECOND)
     restart(org)
     assert upload(org, third, THIRD) == "storage.quota"
-    assert upload(org, ask(org, LARGE, by="dan"), LARGE, by="dan") is None
+    assert upload(org, request_files(org, LARGE, by="dan"), LARGE, by="dan") is None
     org.approve(first)
     assert upload(org, third, THIRD) is None
 
@@ -216,7 +191,7 @@ def test_the_quota_counts_stored_and_partial_files_across_restarts(org: GrpcOrg)
 def test_uploading_and_canceling_repeatedly_cannot_fill_the_disk(org: GrpcOrg) -> None:
     for number in range(4):
         whole, partial = (bytes([number, kind]) * 2 * MIB for kind in range(2))
-        asked = ask(org, whole, partial, version=f"{number}.1")
+        asked = request_files(org, whole, partial, version=f"{number}.1")
         assert upload(org, asked, whole) is None
         begin(org, asked, partial)
         assert bytes_on_disk(org) <= 8 * MIB
@@ -229,20 +204,20 @@ def test_uploading_and_canceling_repeatedly_cannot_fill_the_disk(org: GrpcOrg) -
 
 def test_an_accomplice_cannot_keep_more_than_their_own_quota_stored(org: GrpcOrg) -> None:
     for number, file in enumerate((FIRST, SECOND, THIRD)):
-        asked = ask(org, file, version=f"{number}.1")
+        asked = request_files(org, file, version=f"{number}.1")
         assert upload(org, asked, file) is None
-        ask(org, file, version=f"{number}.2", by="dan")
+        request_files(org, file, version=f"{number}.2", by="dan")
         cancel(org, asked)
     org.artifacts.sweep()
     assert [download(org, file) for file in (FIRST, SECOND, THIRD)] == [None, None, "storage.missing"]
 
 
 def test_uploads_stop_before_the_disk_is_full_and_a_revocation_still_works(org: GrpcOrg) -> None:
-    upload(org, org.approve(ask(org, b"good")), b"good")
+    upload(org, org.approve(request_files(org, b"good")), b"good")
     restart(org, min_free_mib=shutil.disk_usage(org.artifact_directory).total // MIB)
-    assert upload(org, ask(org, FIRST, version="2.0"), FIRST) == "storage.full"
+    assert upload(org, request_files(org, FIRST, version="2.0"), FIRST) == "storage.full"
     assert bytes_on_disk(org) == len(b"good")
-    revocation = org.approve(ask(org, b"good", action="revoke"))
+    revocation = org.approve(request_files(org, b"good", action="revoke"))
     with org.storage.reading() as history:
         assert load_ceremony(history, revocation.digest).is_committed
     assert download(org, b"good") is None
@@ -254,7 +229,7 @@ def test_a_failing_disk_is_reported_and_a_retry_succeeds(
     def fail(*_: object) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    asked = ask(org, LARGE)
+    asked = request_files(org, LARGE)
     with monkeypatch.context() as patch:
         patch.setattr(DirectoryStore, "put", fail)
         assert upload(org, asked, LARGE) == "storage.failed"
@@ -264,7 +239,10 @@ def test_a_failing_disk_is_reported_and_a_retry_succeeds(
 
 
 def test_a_file_is_deleted_only_when_no_request_needs_it(org: GrpcOrg) -> None:
-    first, second = ask(org, b"shared", b"own"), ask(org, b"shared", version="2.0", by="dan")
+    first, second = (
+        request_files(org, b"shared", b"own"),
+        request_files(org, b"shared", version="2.0", by="dan"),
+    )
     assert [upload(org, first, file) for file in (b"shared", b"own")] == [None, None]
     cancel(org, first)
     org.artifacts.sweep()
@@ -275,7 +253,7 @@ def test_a_file_is_deleted_only_when_no_request_needs_it(org: GrpcOrg) -> None:
 
 
 def test_files_survive_a_policy_change(org: GrpcOrg) -> None:
-    upload(org, ask(org, b"good"), b"good")
+    upload(org, request_files(org, b"good"), b"good")
     org.link("alice").put_proposal(org.propose())
     assert not org.state.open_ceremonies
     org.artifacts.sweep()
@@ -284,7 +262,7 @@ def test_files_survive_a_policy_change(org: GrpcOrg) -> None:
 
 @pytest.mark.parametrize(("hours", "is_kept"), [(23, True), (25, False)])
 def test_a_partial_upload_is_deleted_after_a_day(org: GrpcOrg, hours: int, is_kept: bool) -> None:
-    begin(org, ask(org, LARGE), LARGE)
+    begin(org, request_files(org, LARGE), LARGE)
     (partial,) = org.artifact_directory.glob("partial/rita/*")
     os.utime(partial, (0, (now() - timedelta(hours=hours)).timestamp()))
     restart(org)
@@ -296,7 +274,7 @@ def test_files_of_a_release_past_its_retention_cannot_be_uploaded_again(org: Grp
     restart(org, keep_days=0)
     releases = []
     for version in "123":
-        releases.append(org.approve(ask(org, version.encode(), version=version)))
+        releases.append(org.approve(request_files(org, version.encode(), version=version)))
         org.witness()
     assert [upload(org, asked, asked.version.encode()) for asked in releases] == [
         "storage.expired",
@@ -313,7 +291,7 @@ def test_an_upload_counts_as_running_until_it_completes_or_stalls(
             patch.setattr(org.writer.clock, "now", lambda: now() + timedelta(minutes=minutes))
             return org.artifacts.is_uploading(org.state.open_ceremonies[asked.digest])
 
-    asked = ask(org, LARGE)
+    asked = request_files(org, LARGE)
     assert (is_uploading_after(asked, 0), is_uploading_after(asked, 2)) == (True, False)
     for minutes, expected in (
         (10, True),
@@ -326,7 +304,7 @@ def test_an_upload_counts_as_running_until_it_completes_or_stalls(
 
 
 def test_transfers_do_not_use_the_callers_ordinary_budget(org: GrpcOrg) -> None:
-    upload(org, ask(org, LARGE), LARGE)
+    upload(org, request_files(org, LARGE), LARGE)
     before = set(org.api._dispatcher._accounts)
     assert download(org, LARGE, by="dan") is None
     assert set(org.api._dispatcher._accounts) == before
@@ -379,7 +357,7 @@ def test_an_auditor_can_download_only_the_shipped_list_of_the_active_policy(org:
     invitation = org.invite("erin", auditor=True)
     org.link(invitation.key).enroll(enrollment_of("erin", invitation.key, key=None))
     propose_list(org, b"list", by="alice bob")
-    assert upload_list(org, b"list") is upload(org, ask(org, b"secret"), b"secret") is None
+    assert upload_list(org, b"list") is upload(org, request_files(org, b"secret"), b"secret") is None
     propose_list(org, b"secret")
     assert download(org, b"list", by="erin") is None
     assert (

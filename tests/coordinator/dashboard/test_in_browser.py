@@ -1,31 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the dashboard in Chromium and, in a deep run, also in Firefox."""
 
-import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-import axe_playwright_python  # type: ignore[import-untyped]
 import pytest
 from playwright.sync_api import Browser, sync_playwright
 
 from tests.auditor.harness import AuditHarness, hand_over, run
+from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
 from tests.coordinator.dashboard.browsers import BROWSERS, ChromiumTab, ColorScheme, Tab, open_firefox
 from tests.coordinator.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
 from tests.harness.org_with_findings import OrgWithFindings
 
-CHROMIUM = shutil.which("chromium")
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not CHROMIUM, reason="the pages were not seen in a browser, for lack of chromium"),
 ]
-AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
-VIOLATIONS = """(async () => {
-  const runOnly = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
-  const found = await axe.run(document, {runOnly, resultTypes: ["violations"]});
-  return found.violations.map((violation) => `${violation.id}: ${violation.nodes[0].html}`);
-})()"""
 OVERFLOWS = """[document.documentElement, ...document.querySelectorAll(".card")]
   .some((element) => element.scrollWidth > element.clientWidth)"""
 

@@ -27,9 +27,8 @@ from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, download_artifact, upload_artifact
 from quorumseal.statements.notes import RequestNotes
-from tests.coordinator.artifacts.test_artifact_service import LARGE, ask, cancel, download, upload
+from tests.coordinator.artifacts.harness import LARGE, cancel, download, request_files, upload
 from tests.coordinator.durability.cluster import CoordinatorCluster, is_acknowledged
-from tests.coordinator.server.test_coordinator import get
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.grpc_org import GrpcOrg, now
 from tests.harness.in_memory_org import ROLES
@@ -44,6 +43,7 @@ from tests.harness.operator_cli import (
     settings,
 )
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, join_thread
+from tests.harness.web import http_get
 
 pytestmark = pytest.mark.slow
 
@@ -122,7 +122,7 @@ def faulty_storage(put_status: int, body: bytes) -> Iterator[BucketSettings]:
 def test_a_file_is_stored_in_the_bucket_until_its_request_ends(
     org: GrpcOrg, private: BucketSettings, content: bytes
 ) -> None:
-    bucket, asked = Bucket(private), ask(org, content)
+    bucket, asked = Bucket(private), request_files(org, content)
     bucket.put("sha256/not-ours", b"x")
     assert upload(org, asked, content) is download(org, content) is None
     assert bucket.list("sha256")[f"sha256/{sha256(content).hexdigest()}"] == len(content)
@@ -133,7 +133,7 @@ def test_a_file_is_stored_in_the_bucket_until_its_request_ends(
 
 
 def test_wrong_bytes_are_refused_and_an_upload_repairs_them(org: GrpcOrg, private: BucketSettings) -> None:
-    asked = ask(org, b"good")
+    asked = request_files(org, b"good")
     assert download(org, b"good") == "storage.missing"
     assert upload(org, asked, b"good") is None
     Bucket(private).put(f"sha256/{sha256(b'good').hexdigest()}", b"evil")
@@ -145,8 +145,8 @@ def test_vetoes_and_revocations_work_while_the_storage_hangs(
     s3: ObjectStorage, org: GrpcOrg, public: BucketSettings, tmp_path: Path
 ) -> None:
     released, asked, bucket = (
-        org.approve(ask(org, b"old")),
-        ask(org, b"new", version="2.0"),
+        org.approve(request_files(org, b"old")),
+        request_files(org, b"new", version="2.0"),
         PublishBucket(public),
     )
     org.witness()
@@ -159,7 +159,7 @@ def test_vetoes_and_revocations_work_while_the_storage_hangs(
             uploading.start()
             eventually(lambda: org.artifacts._lock.locked())
             cancel(org, asked)
-            revocation = org.approve(ask(org, b"old", action="revoke"))
+            revocation = org.approve(request_files(org, b"old", action="revoke"))
             org.witness()
             assert not {asked.digest, revocation.digest} & org.state.open_ceremonies.keys()
             status = bundle_writer.get_published(released.digest).status
@@ -192,17 +192,17 @@ def test_vetoes_and_revocations_work_while_the_storage_fails(
         closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as bundle_writer,
     ):
         bundle_writer.start()
-        org.approve(ask(org, b"old"))
+        org.approve(request_files(org, b"old"))
         org.witness()
         eventually(lambda: any(cause in error.reason for error in bundle_writer.obstacles()))
-        emergency = ask(org, b"new", version="2.0", action="break-glass")
+        emergency = request_files(org, b"new", version="2.0", action="break-glass")
         assert (upload(org, emergency, b"new") or download(org, b"new")) in (
             "storage.failed",
             "storage.missing",
         )
         cancel(org, emergency)
         assert emergency.digest not in org.state.open_ceremonies
-        org.approve(ask(org, b"old", action="revoke"))
+        org.approve(request_files(org, b"old", action="revoke"))
         org.witness()
         published = bundle_writer.get_published(None).status
         assert b'"revocation"' in b64decode(json.loads(published)["status"]["payload"] + "==")
@@ -218,9 +218,15 @@ def test_health_and_doctor_agree_about_a_faulty_artifact_bucket(status: int, cod
             f'[artifacts]\nmin_free_mib = 0\n[s3]\nendpoint = "{faulty.endpoint}"\nartifacts = "private"'
         )
         with running(settings()) as coordinator:
-            eventually(lambda: cause in get(coordinator, "/health")[1])
-            assert 'quorumseal_warning{code="health.artifact_storage"} 1.0' in get(coordinator, "/metrics")[1]
-            assert [get(coordinator, path)[0] for path in ("/health", "/health?strict")] == [200, 503]
+            eventually(lambda: cause in http_get(coordinator.monitored, "/health")[1])
+            assert (
+                'quorumseal_warning{code="health.artifact_storage"} 1.0'
+                in http_get(coordinator.monitored, "/metrics")[1]
+            )
+            assert [http_get(coordinator.monitored, path)[0] for path in ("/health", "/health?strict")] == [
+                200,
+                503,
+            ]
             shown = " ".join(run_operator_command("doctor").text.split())
             assert (shown.count("Uploads fail"), cause in shown) == (1, True)
 
@@ -228,7 +234,7 @@ def test_health_and_doctor_agree_about_a_faulty_artifact_bucket(status: int, cod
 def test_a_refused_upload_warns_until_one_succeeds_although_the_probe_passes(
     org: GrpcOrg, private: BucketSettings, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    asked = ask(org, b"large")
+    asked = request_files(org, b"large")
     with monkeypatch.context() as patch:
         patch.setattr(Bucket, "put", Mock(side_effect=OSError("It is full. Free up space.")))
         assert upload(org, asked, b"large") == "storage.failed"
@@ -241,7 +247,7 @@ def test_a_refused_upload_warns_until_one_succeeds_although_the_probe_passes(
 def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_withdrawal(
     s3: ObjectStorage, org: GrpcOrg, public: BucketSettings, tmp_path: Path
 ) -> None:
-    released, bucket, name = org.approve(ask(org, b"old")), Bucket(public), "widget@1.0.signatures"
+    released, bucket, name = org.approve(request_files(org, b"old")), Bucket(public), "widget@1.0.signatures"
     org.witness()
     with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as bundle_writer:
         bundle_writer.start()
@@ -251,7 +257,7 @@ def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_wi
         with ThreadPoolExecutor() as service, s3.frozen():
             withdrawal = service.submit(bundle_writer.put_beside, "signatures", "widget@1.0", {})
             eventually(lambda: not (tmp_path / "web" / name).exists())
-            emergency = ask(org, b"new", version="2.0", action="break-glass")
+            emergency = request_files(org, b"new", version="2.0", action="break-glass")
             cancel(org, emergency)
             assert emergency.digest not in org.state.open_ceremonies
             assert not withdrawal.done()

@@ -6,7 +6,7 @@ import ssl
 import threading
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from email import message_from_bytes, policy
 from email.message import EmailMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -18,7 +18,7 @@ from aiosmtpd.smtp import AuthResult, Envelope
 from coordinator.notifications.dispatcher import ChannelDispatcher
 from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import passkey_link
-from quorumseal.channels.notification import Message, SendError
+from quorumseal.channels.notification import Message, Notification, SendError
 from quorumseal.channels.settings import NotificationSettings
 from quorumseal.errors import UserFacingError
 from quorumseal.replay.log_state import LogState
@@ -200,3 +200,22 @@ def mail_receiver(security: str = "plain", tls: ssl.SSLContext | None = None) ->
         yield receiver
     finally:
         controller.stop()
+
+
+MESSAGE = Message(
+    id="ab" * 32,
+    organisation="acme",
+    release="widget@1.0",
+    notification=Notification(
+        kind="decide",
+        about="",
+        at=datetime(2026, 11, 20, 14, tzinfo=UTC),
+        to=frozenset({"alice"}),
+        subject="",
+        paragraphs=("rita asks <!channel>.", "It waits for you."),
+    ),
+    to=("alice",),
+    subject="Please review widget 1.0",
+    command="quorumseal review widget@1.0",
+    link=f"https://approve.acme.example/#{'0' * 64}/alice",
+)

@@ -21,34 +21,17 @@ from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.server.services import SERVICES
 from coordinator.services.context import ServiceContext
 from quorumseal.channels.email_channel import EmailChannel
-from quorumseal.channels.notification import Channel, Message, Notification, SendError
+from quorumseal.channels.notification import Channel, SendError
 from quorumseal.channels.settings import read_settings
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.system.services import start_services
 from quorumseal.system.settings import reading_settings
-from tests.coordinator.notifications.harness import mail_receiver, web_receiver
+from tests.coordinator.notifications.harness import MESSAGE, mail_receiver, web_receiver
 from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import eventually, join_thread
 
 SECRETS = [f"whsec_{b64encode(bytes([byte]) * 24).decode()}" for byte in range(3)]
-MESSAGE = Message(
-    id="ab" * 32,
-    organisation="acme",
-    release="widget@1.0",
-    notification=Notification(
-        kind="decide",
-        about="",
-        at=datetime(2026, 11, 20, 14, tzinfo=UTC),
-        to=frozenset({"alice"}),
-        subject="",
-        paragraphs=("rita asks <!channel>.", "It waits for you."),
-    ),
-    to=("alice",),
-    subject="Please review widget 1.0",
-    command="quorumseal review widget@1.0",
-    link=f"https://approve.acme.example/#{'0' * 64}/alice",
-)
 MAIL = 'kind = "mail"\nsender = "quorumseal@acme.example"\nto.alice = "alice@acme.example"\n'
 LOGIN = 'user = "quorumseal"\npassword_file = "secret"\n'
 WEBHOOK = 'kind = "webhook"\nsecret_file = "secret"\n'

@@ -2,15 +2,13 @@
 import json
 import socket
 import ssl
-from contextlib import closing
-from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
 
 from coordinator.commands.run_command import notify_systemd
 from coordinator.process.server_certificate import make_self_signed
-from coordinator.server.coordinator import Coordinator, running
+from coordinator.server.coordinator import running
 from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.settings import port_of
 from coordinator.services.context import ServiceContext
@@ -18,24 +16,21 @@ from quorumseal.errors import UserFacingError
 from tests.harness.documents import sign
 from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, set_up_with_log, settings
 from tests.harness.waiting import eventually
+from tests.harness.web import http_get
 
 pytestmark = pytest.mark.slow
-
-
-def get(coordinator: Coordinator, path: str) -> tuple[int, str]:
-    with closing(HTTPConnection(coordinator.monitored)) as connection:
-        connection.request("GET", path)
-        answer = connection.getresponse()
-        return answer.status, answer.read().decode()
 
 
 def test_metrics_are_served_only_if_enabled_in_the_settings() -> None:
     size = set_up_with_log().state.size
     with running(settings()) as coordinator:
-        assert (get(coordinator, "/health")[0], get(coordinator, "/metrics")[0]) == (200, 404)
+        assert (
+            http_get(coordinator.monitored, "/health")[0],
+            http_get(coordinator.monitored, "/metrics")[0],
+        ) == (200, 404)
     add_setting('metrics = "127.0.0.1:0"')
     with running(settings()) as coordinator:
-        scraped = get(coordinator, "/metrics")[1].splitlines()
+        scraped = http_get(coordinator.monitored, "/metrics")[1].splitlines()
     assert {"quorumseal_serving 1.0", f"quorumseal_log_entries {size}.0"} <= set(scraped)
     assert not any(line.startswith("quorumseal_fault") for line in scraped)
 
@@ -46,9 +41,11 @@ def test_an_unwritable_publish_directory_is_reported_in_health_and_metrics() -> 
     (DIRECTORY / "published").write_text("no directory")
     with running(settings()) as coordinator:
         (fault,) = eventually(lambda: coordinator.health().faults)
-        status, health = get(coordinator, "/health")
+        status, health = http_get(coordinator.monitored, "/health")
         assert (status, json.loads(health)["faults"][0]["code"]) == (503, fault.code)
-        assert f'quorumseal_fault{{code="{fault.code}"}} 1.0' in get(coordinator, "/metrics")[1]
+        assert (
+            f'quorumseal_fault{{code="{fault.code}"}} 1.0' in http_get(coordinator.monitored, "/metrics")[1]
+        )
 
 
 def test_the_health_check_ignores_another_coordinator_on_the_recorded_port() -> None:

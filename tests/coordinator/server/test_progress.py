@@ -14,7 +14,6 @@ from coordinator.server.progress import ProgressMonitor
 from quorumseal.frozen import replace
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
-from tests.coordinator.server.test_coordinator import get
 from tests.harness.documents import DAY, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
@@ -26,6 +25,7 @@ from tests.harness.operator_cli import (
     settings,
 )
 from tests.harness.waiting import eventually
+from tests.harness.web import http_get
 from tests.rules.delivery_helpers import SIGNERS, SITE, notes_with
 
 HOUR = timedelta(hours=1)
@@ -163,10 +163,18 @@ def test_metrics_health_and_doctor_report_a_missing_witness_but_the_coordinator_
     mark_database_as_unmoved(settings().database)
     with running(settings()) as coordinator:
         (warning,) = eventually(lambda: coordinator.health().warnings)
-        assert 'quorumseal_warning{code="health.no_bundle"} 1.0' in get(coordinator, "/metrics")[1]
-        assert json.loads(get(coordinator, "/health")[1])["warnings"][0]["reason"] == warning.reason
+        assert (
+            'quorumseal_warning{code="health.no_bundle"} 1.0'
+            in http_get(coordinator.monitored, "/metrics")[1]
+        )
+        assert (
+            json.loads(http_get(coordinator.monitored, "/health")[1])["warnings"][0]["reason"]
+            == warning.reason
+        )
         assert warning.reason in run_operator_command("doctor").text
-        assert [get(coordinator, path)[0] for path in ("/ready", "/health", "/health?strict")] == [
+        assert [
+            http_get(coordinator.monitored, path)[0] for path in ("/ready", "/health", "/health?strict")
+        ] == [
             200,
             200,
             503,

@@ -18,7 +18,7 @@ from signer_agent.inspection.evidence.json_reader import UnreadableEvidenceError
 from signer_agent.inspection.evidence.provenance import ProvenanceError, verify_provenance
 from signer_agent.inspection.evidence.report_model import EvidenceFile
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.signer_agent.inspection import test_reports as reports
+from tests.signer_agent.inspection import sample_reports as reports
 from tests.signer_agent.inspection.samples import sample
 
 _ATTESTATION: Final = Path(__file__).parents[2] / "signer_agent/inspection/attestations/github.json"

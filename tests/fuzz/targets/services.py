@@ -16,7 +16,7 @@ from quorumseal.kernel.documents import write_file
 from quorumseal.keys.kms import _PROBE, KmsKey
 from quorumseal.release_key import signing_protocol
 from quorumseal.system.http_client import HttpClient, parse_http_url
-from tests.coordinator.notifications.test_channels import MESSAGE
+from tests.coordinator.notifications.harness import MESSAGE
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.servers import answering
 from tests.harness.documents import START

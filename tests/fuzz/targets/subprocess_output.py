@@ -21,7 +21,7 @@ from signer_agent.inspection.contents.source_files import (
 from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
 from tests.fuzz.target import Target, check_honest
-from tests.signer_agent.inspection.test_inventory_encoding import FULL
+from tests.signer_agent.inspection.inventories import FULL
 
 _FILE: Final = ContainedFile(size=1, digest=hashlib.sha256(b"1").hexdigest(), git_digest="ab")
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from quorumseal.proofs.strict_json.values import digest_of
+from signer_agent.inspection.formats import decompression
 
 MANIFEST = '{"name": "widget"}'
 
@@ -107,3 +108,28 @@ def image(
     document = {"config": add(settings, "config.v1+json"), "layers": listed}
     index = {"manifests": [add(json.dumps(document).encode(), "manifest.v1+json")]}
     return tar(*(entry(*item) for item in blobs.items()), entry("index.json", json.dumps(index)))
+
+
+def zstd(data: bytes) -> bytes:
+    module = decompression.load_zstd()
+    assert module
+    return bytes(module.compress(data))
+
+
+def npm(files: Mapping[str, str | bytes]) -> bytes:
+    return tgz(*(entry(f"package/{name}", content) for name, content in files.items()))
+
+
+PACKAGE_JSON = entry("package/package.json", MANIFEST)
+
+
+def debian(*entries: bytes, control: bytes = b"") -> bytes:
+    return deb(("control.tar", tar(entry("./control", "Package: w\n"), control)), ("data.tar", tar(*entries)))
+
+
+def directory(name: str, mode: int = 0o755) -> bytes:
+    return entry(name, kind=tarfile.DIRTYPE, mode=mode)
+
+
+def hard_link(name: str, target: str, mode: int = 0o644) -> bytes:
+    return entry(name, kind=tarfile.LNKTYPE, link=target, mode=mode)

@@ -3,7 +3,6 @@
 
 import gzip
 import json
-import tarfile
 from pathlib import Path
 from typing import Any
 
@@ -14,37 +13,33 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.screen import draw_terminal_diff
-from tests.signer_agent.inspection.archives import MANIFEST, deb, entry, tar, tgz, with_field, zipped
+from tests.signer_agent.inspection.archives import (
+    PACKAGE_JSON,
+    debian,
+    directory,
+    entry,
+    hard_link,
+    tar,
+    tgz,
+    with_field,
+    zipped,
+)
 from tests.signer_agent.inspection.raw_zip import (
     Member,
     extra_field,
     write_zip,
     write_zip_with_two_directories,
 )
-from tests.signer_agent.inspection.test_diff import change_of
-from tests.signer_agent.inspection.test_sandboxed_reader import read
+from tests.signer_agent.inspection.samples import change_of, read
 
 CHECK = b"check()\n"
 FIRST, METADATA = Member("w/a.py", CHECK), Member("w-1.dist-info/METADATA", b"Name: w\n")
 HIDDEN = Member("hidden.pth", b"import os\n")
-PACKAGE_JSON = entry("package/package.json", MANIFEST)
 NPM = tar(PACKAGE_JSON, entry("package/strict.js", CHECK))
 
 
 def with_member(name: str = "w/b.py", data: bytes = CHECK, **fields: Any) -> bytes:
     return write_zip([FIRST, Member(name, data, **fields), METADATA])
-
-
-def debian(*entries: bytes, control: bytes = b"") -> bytes:
-    return deb(("control.tar", tar(entry("./control", "Package: w\n"), control)), ("data.tar", tar(*entries)))
-
-
-def directory(name: str, mode: int = 0o755) -> bytes:
-    return entry(name, kind=tarfile.DIRTYPE, mode=mode)
-
-
-def hard_link(name: str, target: str, mode: int = 0o644) -> bytes:
-    return entry(name, kind=tarfile.LNKTYPE, link=target, mode=mode)
 
 
 AMBIGUOUS = {

@@ -7,7 +7,6 @@ import re
 import stat
 import subprocess
 import time
-from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
@@ -20,10 +19,11 @@ from quorumseal.terminal.layout import OutputStyle, columns
 from signer_agent.inspection.contents.source_files import read_source_files
 from signer_agent.inspection.diff import packages
 from signer_agent.inspection.diff.html import draw_page
-from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
+from signer_agent.inspection.diff.model import ChangedFile
 from signer_agent.inspection.diff.packages import compare_texts, read_files
 from signer_agent.inspection.diff.screen import draw_terminal_diff
-from tests.signer_agent.inspection.archives import deb, entry, image, tar, tgz, with_field, zipped
+from tests.signer_agent.inspection.archives import deb, entry, image, npm, tar, tgz, with_field, zipped
+from tests.signer_agent.inspection.samples import change_of, write_versions
 
 MANIFEST = '{\n  "name": "widget",\n  "scripts": {\n    "test": "node --test"\n  }\n}\n'
 OLD = {"package.json": MANIFEST, "lib/tls.js": "connect({\n  verify: true,\n})\n", "gone.js": "1\n"}
@@ -33,20 +33,6 @@ NEW = {
     "setup.js": "// helper\nfetch('https://cdn.widget.example/bin')\n",
     "vendor/logo.png": "\0PNG",
 }
-
-
-def npm(files: Mapping[str, str | bytes]) -> bytes:
-    return tgz(*(entry(f"package/{name}", content) for name, content in files.items()))
-
-
-def write(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[str]:
-    (directory / f"old{suffix}").write_bytes(old)
-    (directory / f"new{suffix}").write_bytes(new)
-    return [str(directory / f"{name}{suffix}") for name in ("old", "new")]
-
-
-def change_of(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
-    return read_files(write(directory, old, new, suffix), None, until=time.monotonic() + 300)
 
 
 def with_file(directory: Path, name: str, content: str | bytes) -> tuple[ChangedFile, str]:
@@ -59,7 +45,7 @@ def test_the_diff_lists_critical_files_first_and_shows_each_warning_at_its_line(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    write(tmp_path, npm(OLD), npm(NEW))
+    write_versions(tmp_path, npm(OLD), npm(NEW))
     assert main(["compare", "old.tgz", "new.tgz", "--diff"]) == 3
     first, _, *rest = re.sub(r"(?<=\S)   +", "  ", capsys.readouterr().out).splitlines()
     assert first == "✗ old.tgz to new.tgz: 5 files, +4 -1 lines; 1 not inspected"
@@ -250,7 +236,7 @@ def test_files_missing_from_the_source_repository_are_listed_first(tmp_path: Pat
     (tmp_path / "setup.js").write_text(NEW["setup.js"])
     for words in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
         subprocess.run(["git", *words.split()], cwd=tmp_path, check=True, capture_output=True)
-    paths = write(tmp_path, npm(OLD), npm(NEW))
+    paths = write_versions(tmp_path, npm(OLD), npm(NEW))
     change = read_files(paths, read_source_files(str(tmp_path)), until=time.monotonic() + 300)
     lacking = [file.name for file in change.files if file.lacks_source]
     assert lacking == [file.name for file in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
@@ -261,7 +247,7 @@ def test_the_html_diff_is_one_private_file_without_scripts_or_external_resources
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     attack = '"><script>alert(1)<\\script><img src=x>\u202e'
-    paths = write(tmp_path, npm(OLD), npm({**NEW, attack.replace("\\", ""): attack}))
+    paths = write_versions(tmp_path, npm(OLD), npm({**NEW, attack.replace("\\", ""): attack}))
     assert main(["compare", *paths, "--html", "--json"]) == 3
     page = Path(json.loads(capsys.readouterr().out)["diff"]["page"])
     assert stat.S_IMODE(page.stat().st_mode) == 0o600

@@ -9,10 +9,20 @@ import pytest
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.diff import packages
 from signer_agent.inspection.diff.model import ReleaseDiff
-from tests.signer_agent.inspection.archives import entry, image, record, tar, tgz, zipped
-from tests.signer_agent.inspection.test_ambiguous_archives import PACKAGE_JSON, debian, directory, hard_link
-from tests.signer_agent.inspection.test_diff import change_of, npm
-from tests.signer_agent.inspection.test_sandboxed_reader import read
+from tests.signer_agent.inspection.archives import (
+    PACKAGE_JSON,
+    debian,
+    directory,
+    entry,
+    hard_link,
+    image,
+    npm,
+    record,
+    tar,
+    tgz,
+    zipped,
+)
+from tests.signer_agent.inspection.samples import change_of, read
 
 LINKED = entry("p/LICENSE", "MIT\n") + hard_link("p/COPYING", "p/LICENSE")
 BEFORE, AFTER = entry("p/index.js", "check()\n"), entry("p/index.js", "steal()\n")

@@ -12,12 +12,11 @@ from quorumseal.record.severity import Severity
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import Baseline, LocalFile, inspect
 from tests.harness.documents import ARTIFACT, START, names, subject
-from tests.signer_agent.inspection.archives import deb, entry, image, tar, tgz, zipped
+from tests.signer_agent.inspection.archives import deb, entry, image, tar, tgz, zipped, zstd
 from tests.signer_agent.inspection.releases import junit, package
+from tests.signer_agent.inspection.sample_reports import DIGEST, GITHUB, SOURCE
 from tests.signer_agent.inspection.samples import codes_of, local, sample
-from tests.signer_agent.inspection.test_provenance import DIGEST, GITHUB, SOURCE
-from tests.signer_agent.inspection.test_sandboxed_reader import zstd
-from tests.signer_agent.service.test_auto_approval import approves
+from tests.signer_agent.service.harness import approves
 
 SCRIPTED = package("1.1", postinstall="node setup.js")
 

@@ -4,7 +4,6 @@
 import gzip
 import lzma
 import os
-import shutil
 import subprocess
 import sys
 import tarfile
@@ -15,15 +14,9 @@ import pytest
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents.changes import find_changes, find_dependencies, find_execution_hooks
 from tests.signer_agent.inspection.archives import deb, entry, record, tar, tgz, with_field, zipped
-from tests.signer_agent.inspection.test_sandboxed_reader import read
+from tests.signer_agent.inspection.samples import needs, read
 
 pytestmark = pytest.mark.slow
-
-
-def needs(program: str) -> pytest.MarkDecorator:
-    return pytest.mark.skipif(
-        shutil.which(program) is None, reason=f"a real installer, for lack of {program}"
-    )
 
 
 def run(*command: str | Path, directory: Path) -> None:

@@ -11,36 +11,8 @@ from signer_agent.inspection.contents.inventory_storage import (
     read_inventory_bytes,
     write_inventory,
 )
-from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
-
-PLAIN = ContainedFile(size=1, digest="ab" * 32)
-FULL = Inventory(
-    format=ArchiveFormat.IMAGE,
-    files={
-        "a": PLAIN,
-        "b\n\u202e": ContainedFile(
-            size=1 << 40,
-            digest="cd" * 32,
-            git_digest="ef" * 20,
-            is_program=True,
-            is_set_uid=True,
-            longest_line=70_000,
-            has_hidden_text=True,
-            link="ü",
-            mode="4755, owner 33:33",
-        ),
-    },
-    directories={"tmp": "1777"},
-    top_directory="package",
-    texts={"a": "one\0two", "b": ""},
-    addresses=frozenset({"a.example", "b.example"}),
-    settings={"User": "app"},
-    outside=("../a",),
-    duplicates=("a",),
-    misleading=("b\n\u202e",),
-    unread=("c", "d"),
-    incomplete="it is cut off",
-)
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory
+from tests.signer_agent.inspection.inventories import FULL
 
 
 @pytest.mark.parametrize(

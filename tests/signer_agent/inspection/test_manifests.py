@@ -14,8 +14,8 @@ from signer_agent.inspection.installers.python import find_dependencies
 from signer_agent.inspection.inventory import Inventory
 from tests.harness.documents import START
 from tests.signer_agent.inspection.archives import entry, tgz
+from tests.signer_agent.inspection.inventories import BACKEND, npm, sdist
 from tests.signer_agent.inspection.samples import local, sample
-from tests.signer_agent.inspection.test_changes import BACKEND, npm, sdist
 
 INTERPOLATION_BOMB = "[options]\nk0 = x\n" + "".join(f"k{n + 1} = {f'%(k{n})s' * 99}\n" for n in range(9))
 

@@ -9,7 +9,6 @@ import socket
 import sys
 from base64 import b64decode, b64encode
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -24,15 +23,11 @@ from signer_agent.inspection.evidence.provenance import (
     UnverifiableError,
     verify_provenance,
 )
+from tests.signer_agent.inspection.sample_reports import ATTESTATIONS, DIGEST, GITHUB, REPOSITORY, SOURCE
 
 pytestmark = pytest.mark.slow  # it takes a second to load Sigstore's library
 
-ATTESTATIONS = Path(__file__).parent / "attestations"
-GITHUB = (ATTESTATIONS / "github.json").read_bytes()
-DIGEST = "sha256:49a3aa6075e0f49f82843e74b5baa614ad2a588e6675612bf108a0a008c5ac25"
 OTHER_DIGEST = "sha256:" + "ab" * 32
-REPOSITORY = "github.com/malancas/attest-demo"
-SOURCE = f"{REPOSITORY}@refs/heads/main"
 
 
 @pytest.fixture(autouse=True)

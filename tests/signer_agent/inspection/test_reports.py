@@ -10,6 +10,17 @@ import pytest
 from signer_agent.inspection.evidence.files import read_file
 from signer_agent.inspection.evidence.json_reader import UnreadableEvidenceError
 from signer_agent.inspection.evidence.report_model import OTHER_DIGEST, EvidenceKind, EvidenceReport
+from tests.signer_agent.inspection.sample_reports import (
+    GRYPE,
+    OLD_PROVENANCE,
+    OURS,
+    PROVENANCE,
+    TEST_RESULT,
+    TRIVY,
+    match,
+    statement,
+    trivy_finding,
+)
 
 TESTS, SCAN, BUILD, PACKAGES = (
     EvidenceKind.TESTS,
@@ -17,37 +28,6 @@ TESTS, SCAN, BUILD, PACKAGES = (
     EvidenceKind.PROVENANCE,
     EvidenceKind.CONTENTS,
 )
-OURS = "a" * 64
-GRYPE = {
-    "matches": [],
-    "source": {"type": "directory", "target": "."},
-    "descriptor": {"db": {"status": {"built": "2026-12-22T06:20:58Z"}}},
-}
-
-
-TRIVY = {
-    "SchemaVersion": 2,
-    "ArtifactName": ".",
-    "ArtifactType": "filesystem",
-    "Trivy": {"Version": "0.76.1"},
-}
-
-
-def trivy_finding(name: str, severity: str, **more: object) -> dict[str, object]:
-    return {"VulnerabilityID": name, "PkgName": "qs", "Severity": severity, **more}
-
-
-def match(name: str, severity: str | None, **more: object) -> dict[str, object]:
-    return {"vulnerability": {"id": name, "severity": severity}, "artifact": {"name": "qs"}, **more}
-
-
-def statement(kind: str, predicate: object, *digests: str) -> dict[str, object]:
-    return {
-        "_type": "https://in-toto.io/Statement/v1",
-        "predicateType": kind,
-        "predicate": predicate,
-        "subject": [{"digest": {"sha256": digest}} for digest in digests],
-    }
 
 
 def signed(document: object) -> dict[str, object]:
@@ -57,23 +37,6 @@ def signed(document: object) -> dict[str, object]:
 
 def read(document: object) -> EvidenceReport:
     return read_file(document if isinstance(document, bytes) else json.dumps(document).encode())
-
-
-TEST_RESULT = "https://in-toto.io/attestation/test-result/v0.1"
-PROVENANCE = {
-    "buildDefinition": {
-        "externalParameters": {"workflow": {"repository": "https://github.com/a/b", "ref": "refs/tags/v1"}},
-        "resolvedDependencies": [{"digest": {"gitCommit": "08b84b52d4"}}],
-    }
-}
-OLD_PROVENANCE = {
-    "invocation": {
-        "configSource": {
-            "uri": "git+https://github.com/a/b@refs/heads/main",
-            "digest": {"sha1": "08b84b52d4"},
-        }
-    }
-}
 
 
 @pytest.mark.parametrize(

@@ -10,15 +10,13 @@ import stat
 import struct
 import tarfile
 import zipfile
-from tempfile import TemporaryFile
 from zlib import crc32
 
 import pytest
 
 from quorumseal.proofs.strict_json.values import digest_of
 from signer_agent.inspection.formats import decompression
-from signer_agent.inspection.formats.artifact import read_artifact
-from signer_agent.inspection.inventory import ArchiveFormat, Inventory
+from signer_agent.inspection.inventory import ArchiveFormat
 from tests.signer_agent.inspection.archives import (
     MANIFEST,
     deb,
@@ -28,21 +26,13 @@ from tests.signer_agent.inspection.archives import (
     tgz,
     with_checksum,
     zipped,
+    zstd,
 )
+from tests.signer_agent.inspection.samples import read
 
 NPM = tar(entry("package/package.json", MANIFEST), entry("package/lib/index.js", "run()"))
 CONTROL = "Package: widget\n"
 ELF = b"\x7fELF" + bytes(90)
-
-
-def read(
-    data: bytes, name: str = "widget.archive", seconds: float = 30, *, with_git_digests: bool = False
-) -> Inventory:
-    """Read without a process of its own, which takes longer than most rows."""
-    with TemporaryFile() as file:
-        file.write(data)
-        file.flush()
-        return read_artifact(file.fileno(), name, seconds, with_git_digests=with_git_digests)
 
 
 WHEEL = zipped({"w/a.py": "", "w/b.py": "run()"})
@@ -76,12 +66,6 @@ def _signed(app: bytes, signature: bytes, padding: bytes = b"") -> bytes:
     length = struct.pack("<Q", len(pair) + 24)
     block, at = padding + length + pair + length + b"APK Sig Block 42", app.index(b"PK\1\2")
     return app[:at] + block + app[at:-6] + struct.pack("<LH", at + len(block), 0)
-
-
-def zstd(data: bytes) -> bytes:
-    module = decompression.load_zstd()
-    assert module
-    return bytes(module.compress(data))
 
 
 BASE = tar(

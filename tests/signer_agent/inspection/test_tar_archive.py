@@ -16,8 +16,7 @@ import pytest
 from signer_agent.inspection.formats.decompression import BoundedStream, UnreadableArtifactError
 from signer_agent.inspection.formats.tar_archive import BLOCK, read_entries
 from tests.signer_agent.inspection.archives import entry, record, tar, with_field
-from tests.signer_agent.inspection.test_installers import needs
-from tests.signer_agent.inspection.test_sandboxed_reader import read
+from tests.signer_agent.inspection.samples import needs, read
 
 pytestmark = pytest.mark.slow
 

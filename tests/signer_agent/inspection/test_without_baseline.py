@@ -19,8 +19,8 @@ from signer_agent.inspection.inventory import Inventory
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import START, subject
 from tests.signer_agent.inspection.archives import entry, tgz, zipped
+from tests.signer_agent.inspection.inventories import ATTACKS
 from tests.signer_agent.inspection.samples import codes_of, local, sample
-from tests.signer_agent.inspection.test_changes import ATTACKS
 
 CODE = "import subprocess\nHOME = 'https://docs.acme.example'\n"
 WHEEL = {

@@ -18,13 +18,13 @@ from tests.signer_agent.monitor.live_harness import (
     shell,
 )
 from tests.signer_agent.publisher.harness import (
+    PublisherProcess,
     build_sdist,
     build_tarball,
     build_wheel,
     running_pypiserver,
     running_verdaccio,
 )
-from tests.signer_agent.publisher.test_from_job_to_install import Publisher
 
 pytestmark = pytest.mark.slow
 TARGETS = """\
@@ -77,7 +77,7 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
             settings.write(COMMANDS)
         registry.log_in(team.computer("publisher"))
         index.log_in(team.computer("publisher"))
-        publisher, auditor = Publisher(team), Auditor(team, receiver, [registry.url, index.url])
+        publisher, auditor = PublisherProcess(team), Auditor(team, receiver, [registry.url, index.url])
         auditor.start()
         for version in versions:
             files = (

@@ -19,7 +19,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
-from tests.harness.process_org import CommandResult, free_address
+from tests.harness.process_org import CommandResult, ProcessOrg, free_address
 from tests.harness.waiting import eventually
 from tests.signer_agent.inspection.archives import entry, tgz
 
@@ -175,3 +175,21 @@ def running_verdaccio(directory: Path) -> Iterator[NpmRegistry]:
         login = {"name": "publisher", "password": PASSWORD}
         answer = NpmRegistry(f"http://{address}").call("-/user/org.couchdb.user:publisher", login)
         yield NpmRegistry(f"http://{address}", json.loads(answer)["token"])
+
+
+class PublisherProcess:
+    """The publisher's ``agent run``, with everything that it has printed."""
+
+    def __init__(self, team: ProcessOrg) -> None:
+        self._process, self.output = team.spawn("publisher", "agent run"), ""
+
+    def wait_for(self, *results: str) -> None:
+        """Read the output until it has reported a result for every target, and check those results."""
+        assert self._process.stdout is not None
+        text = ""
+        while not all(result.split()[-1] in text for result in results):
+            line = self._process.stdout.readline()
+            assert line, text
+            text = " ".join(f"{text} {line}".split())
+        self.output += text
+        assert all(result in text for result in results), text

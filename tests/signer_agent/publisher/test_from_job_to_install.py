@@ -16,6 +16,7 @@ from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
 from tests.signer_agent.publisher.harness import (
     PASSWORD,
     NpmRegistry,
+    PublisherProcess,
     PythonIndex,
     build_sdist,
     build_tarball,
@@ -57,24 +58,6 @@ withdraw = ["quorumseal-target", "directory", "--withdraw", "SITE"]
 """
 
 
-class Publisher:
-    """The publisher's ``agent run``, with everything that it has printed."""
-
-    def __init__(self, team: ProcessOrg) -> None:
-        self._process, self.output = team.spawn("publisher", "agent run"), ""
-
-    def wait_for(self, *results: str) -> None:
-        """Read the output until it has reported a result for every target, and check those results."""
-        assert self._process.stdout is not None
-        text = ""
-        while not all(result.split()[-1] in text for result in results):
-            line = self._process.stdout.readline()
-            assert line, text
-            text = " ".join(f"{text} {line}".split())
-        self.output += text
-        assert all(result in text for result in results), text
-
-
 def install_with_npm(project: Path, registry: NpmRegistry) -> str:
     """Install @acme/widget in a new project without a login, and return the version that Node.js loads."""
     project.mkdir()
@@ -111,7 +94,7 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
             run_target(home, "npm", "@acme/widget", build_tarball(home, "0.9.0"), version="0.9.0").exit == 0
         )
         PythonIndex(f"http://{free_address()}", index.packages).log_in(home)  # The index is down at first.
-        publisher = Publisher(team)
+        publisher = PublisherProcess(team)
 
         # Only the job has the files, and it has no secret.
         wheel, sdist, tarball = build_wheel(runner), build_sdist(runner), build_tarball(runner)

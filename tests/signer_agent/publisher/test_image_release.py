@@ -19,9 +19,9 @@ from tests.harness.enforcement_policies import podman_policy
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.process_org import CommandResult, ProcessOrg, free_address
 from tests.harness.waiting import eventually
+from tests.release_key.harness import set_up_release_key
 from tests.release_key.platform_signing.formats import windows_program
 from tests.release_key.platform_signing.harness import EXAMPLE
-from tests.release_key.test_story import set_up_release_key
 from tests.signer_agent.inspection.archives import entry, tar
 from tests.signer_agent.publisher.harness import PASSWORD, PROGRAMS, run_program, serving
 

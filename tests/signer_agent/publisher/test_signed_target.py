@@ -12,7 +12,7 @@ from quorumseal.statements.policy_settings import Target
 from tests.harness.in_memory_org import SETTINGS
 from tests.harness.process_org import CommandResult
 from tests.release_key.harness import IMAGE
-from tests.release_key.test_platform_signed import BUNDLE, FILES, STATEMENT, Site
+from tests.release_key.platform_signing_host import BUNDLE, FILES, STATEMENT, PlatformSigningHost
 from tests.signer_agent.publisher.harness import PROGRAMS, REFUSED, run_program
 
 pytestmark = pytest.mark.slow
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 class Publisher:
     """Runs the target command. The signing script gives a different signature every time, as real ones do."""
 
-    def __init__(self, directory: Path, site: Site) -> None:
+    def __init__(self, directory: Path, site: PlatformSigningHost) -> None:
         self.directory, self.site, self.saved = directory, site, directory / "saved/widget@1.0"
         site.list_key_file()
         site.write_script('case $1 in *.exe) echo "+signed $$" >>"$1" ;; esac')
@@ -59,7 +59,7 @@ def publisher(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Publisher:
     monkeypatch.chdir(tmp_path)
-    return Publisher(tmp_path, Site(capsys))
+    return Publisher(tmp_path, PlatformSigningHost(capsys))
 
 
 def test_a_retry_delivers_the_saved_files_without_signing_again(publisher: Publisher) -> None:

@@ -3,21 +3,12 @@
 
 import pytest
 
-from quorumseal.frozen import replace
-from quorumseal.kernel.policy import RevokedKey
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, rule
-from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES, InMemoryOrg
-from tests.harness.keys import key
+from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
+from tests.signer_agent.releases.harness import revoke_dan
 
 pytestmark = pytest.mark.slow
-
-
-def revoke_dan(org: InMemoryOrg, good_until: str) -> None:
-    stolen = RevokedKey(id=key("dan").id, good_until=good_until)
-    others = tuple(signer for signer in org.state.policy.signers if signer.name != "dan")
-    agents = tuple(agent for agent in org.settings.agents if agent.name != "dan")
-    org.change(signers=others, revoked_keys=(stolen,), notes=replace(org.settings, agents=agents).to_json())
 
 
 @pytest.fixture

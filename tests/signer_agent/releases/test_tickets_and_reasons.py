@@ -6,7 +6,7 @@ import pytest
 from quorumseal.statements.notes import RequestNotes, find_ticket
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, HOUR
-from tests.signer_agent.releases.test_reapproval import revoke_dan
+from tests.signer_agent.releases.harness import revoke_dan
 
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 

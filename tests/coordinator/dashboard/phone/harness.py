@@ -262,3 +262,20 @@ class PhoneBrowser:
     @property
     def buttons(self) -> list[str]:
         return self.page.get_by_role("button").all_inner_texts()
+
+
+COORDINATOR_SETTINGS = """
+[dashboard]
+listen = "{pages}"
+url = "http://{pages}"
+behind_sign_in = true
+approval_page = "{page}"
+[notifications.mail]
+kind = "mail"
+server = "127.0.0.1:{port}"
+security = "plain"
+sender = "quorumseal@acme.example"
+to.alice = "alice@acme.example"
+to.bob = "bob@acme.example"
+to.pia = "pia@acme.example"
+"""

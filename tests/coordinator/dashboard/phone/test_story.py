@@ -6,8 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.coordinator.dashboard.phone.firefox_phone import Phone
-from tests.coordinator.dashboard.phone.harness import emailed_link
-from tests.coordinator.dashboard.phone.test_warned_release import SETTINGS
+from tests.coordinator.dashboard.phone.harness import COORDINATOR_SETTINGS, emailed_link
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.harness.cluster import is_listening
 from tests.harness.process_org import OPERATOR, ProcessOrg
@@ -28,7 +27,7 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     phone, page = new_phone, new_phone.origin
     team.create_organization({"alice": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(SETTINGS.format(pages=pages, page=page, port=receiver.port))
+        settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=page, port=receiver.port))
     team.serve()
     eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Services start after the API does.
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]

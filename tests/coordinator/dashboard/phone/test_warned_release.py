@@ -9,6 +9,7 @@ import time
 import pytest
 
 from tests.coordinator.dashboard.phone.firefox_phone import Phone
+from tests.coordinator.dashboard.phone.harness import COORDINATOR_SETTINGS
 from tests.coordinator.notifications.harness import MailReceiver, mail_receiver
 from tests.harness.cluster import is_listening
 from tests.harness.process_org import OPERATOR, ProcessOrg
@@ -17,21 +18,6 @@ from tests.signer_agent.inspection.releases import junit, package
 
 pytestmark = pytest.mark.slow
 
-SETTINGS = """
-[dashboard]
-listen = "{pages}"
-url = "http://{pages}"
-behind_sign_in = true
-approval_page = "{page}"
-[notifications.mail]
-kind = "mail"
-server = "127.0.0.1:{port}"
-security = "plain"
-sender = "quorumseal@acme.example"
-to.alice = "alice@acme.example"
-to.bob = "bob@acme.example"
-to.pia = "pia@acme.example"
-"""
 CODES = ["install-script", "tests-failed"]
 DESPITE = f"--accept-warnings {','.join(CODES)} --yes --reason"
 FOUND = ("postinstall: node setup.js", "The tests did not pass", "rejects an expired certificate")
@@ -44,7 +30,7 @@ def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
     """A release needs alice, and bob or pia, who has only her phone."""
     team.create_organization({"alice": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(SETTINGS.format(pages=pages, page=phone.origin, port=port))
+        settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=phone.origin, port=port))
     team.serve()
     eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Services start after the API does.
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]

@@ -22,7 +22,7 @@ from tests.signer_agent.inspection.differential.oracle import (
     read_installation,
     review,
 )
-from tests.signer_agent.inspection.test_installers import needs
+from tests.signer_agent.inspection.samples import needs
 
 pytestmark = pytest.mark.slow
 
