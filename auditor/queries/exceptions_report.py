@@ -231,7 +231,9 @@ def describe_ceremony(
         at=_date_of(ceremony),
         mark=severity,
         says=says,
-        wrote=texts(reason and f"{ceremony.request.signer}: {reason}", find_ticket(ceremony.request)),
+        wrote=texts(
+            f"{ceremony.request.signer}: {reason}" if reason else None, find_ticket(ceremony.request)
+        ),
         cells={
             "release": ceremony.release,
             "action": str(ceremony.request.action),

@@ -63,7 +63,8 @@ def _describe(
     roles = [role for role in assignment.roles if role != EVERYONE]
     roles += ["policy administrator"] if assignment.is_administrator else []
     who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
-    what = f"the role{'s' * (len(roles) > 1)} {names_text(roles, limit=len(roles))}" if roles else "no role"
+    noun = "roles" if len(roles) > 1 else "role"
+    what = f"the {noun} {names_text(roles, limit=len(roles))}" if roles else "no role"
     signed = f"last signed on {day_text(last)}" if last else "has not signed any statements"
     return AuditRow(
         at=start,

@@ -35,7 +35,7 @@ class AuditRow(Frozen, kw_only=True):
 
 def texts(text: str | None, ticket: str | None = None) -> tuple[str, ...]:
     """Return a signer's text and ticket reference for quoting, omitting whichever is absent."""
-    return tuple(filter(None, [text, ticket and f"Ticket: {ticket}"]))
+    return tuple(filter(None, [text, f"Ticket: {ticket}" if ticket else None]))
 
 
 def key_kinds_text(approvers: Iterable[tuple[str, KeyKind]]) -> tuple[str, ...]:

@@ -77,7 +77,8 @@ def _invite(
         print_json({"done": True, "invitation": str(invitations[name])})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, f"Invited {name} to {settings.organisation}{' as an auditor' * auditor}.")
+    role = " as an auditor" if auditor else ""
+    screen.say(Severity.FACT, f"Invited {name} to {settings.organisation}{role}.")
     screen.line(f"Send them this invitation privately. It {INVITATION_LIMITS}.")
     draw_invitations(screen, invitations.values())
 

@@ -78,7 +78,7 @@ class PageHandlers:
             minutes = "" if row.took is None else int(row.took.total_seconds() // 60)
             name, break_glass = f"{row.product}@{row.version}", "yes" if row.by_break_glass else "no"
             state = _CSV_STATES.get(row.badge.label, row.badge.label.lower())
-            warnings = row.is_warned + row.more_warnings
+            warnings = row.more_warnings + (1 if row.is_warned else 0)
             writer.writerow(
                 [format_timestamp(row.at), name, state, break_glass, " ".join(row.signed), warnings, minutes]
             )

@@ -84,7 +84,7 @@ def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHea
         _, head = _read_backup(file, copy, organisation)
         with closing(Engines(str(copy))) as original, closing(Engines(database)) as replaced:
             schema = copy_database(original, replaced)
-    return head, schema and f"schema {schema} of the database"
+    return head, f"schema {schema} of the database" if schema else None
 
 
 def abandon_database(database: str) -> None:

@@ -283,7 +283,7 @@ class ChannelDispatcher:
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, name)[1] for name in names)
             page = notification.phone_pages.get(names[0]) if self._channel.is_personal else None
-            to_decide = page and passkey_link(self._context, page, notification.about, names[0])
+            to_decide = passkey_link(self._context, page, notification.about, names[0]) if page else None
             yield Message(
                 id=sha256(organisation.encode() + marks).hexdigest(),
                 organisation=organisation,

@@ -213,7 +213,8 @@ class ReleaseEvents:
                 to, at, advice = everybody(self._state), record.as_of, ""
                 about = f"{record.main_request} {target}"
             else:
-                waiting += [delivery_line(delivery)] * (delivery.state is DeliveryState.NEEDS_PUBLISH)
+                if delivery.state is DeliveryState.NEEDS_PUBLISH:
+                    waiting.append(delivery_line(delivery))
                 continue
             notice = self._status_notice(kind, subject, at=at, line=delivery_line(delivery))
             paragraphs = (*notice.paragraphs, *filter(None, [advice]))

@@ -115,6 +115,6 @@ def _write_email(message: Message, sender: str, mailbox: str, at: datetime) -> E
     mail["Quorumseal-Kind"] = message.notification.kind
     lines = "\n\n".join(message.notification.paragraphs).split("\n")
     text = "\n".join(textwrap.fill(line, _COLUMNS, break_on_hyphens=False) for line in lines)
-    parts = (text, message.command and f"    {message.command}", message.link)
+    parts = (text, f"    {message.command}" if message.command else None, message.link)
     mail.set_content("\n\n".join(filter(None, parts)) + "\n")
     return mail

@@ -122,13 +122,13 @@ def rule_text(rule: Rule) -> str:
     requester = "who can include" if rule.requester_counts else "not counting"
     requesters_veto = rule.veto == rule.requesters
     sentences = [
-        rule.lasts and _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)),
+        _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)) if rule.lasts else None,
         f"Requires {quorum_text(rule.quorum)}, {requester} the requester.",
         f"{_members_text(rule.requesters)} can request {'or veto ' if requesters_veto else ''}it.",
-        rule.veto and not requesters_veto and f"{_members_text(rule.veto)} can veto it.",
-        rule.waivable and f"A request can waive {_named(rule.waivable, 'check')}.",
+        f"{_members_text(rule.veto)} can veto it." if rule.veto and not requesters_veto else None,
+        f"A request can waive {_named(rule.waivable, 'check')}." if rule.waivable else None,
     ]
-    return " ".join(sentence for sentence in sentences if isinstance(sentence, str))
+    return " ".join(filter(None, sentences))
 
 
 def _request_text(rule: Rule) -> str:

@@ -13,6 +13,7 @@ from quorumseal.statements.size_limits import (
     RELEASE_BYTES,
     STATUS_WARNING_BYTES,
 )
+from quorumseal.terminal.formatting import count_text
 
 RETIRE_COMMAND: Final = "policy edit --retire-before DATE"
 RETIRE_HINT: Final = "To make room by retiring old releases, a policy administrator must run:"
@@ -36,7 +37,7 @@ def find_size_warning(state: LogState) -> UserFacingError | None:
     if size <= STATUS_WARNING_BYTES:
         return None
     if releases > 0:
-        code, effect = "status.large", f"it has room for only {releases:,} more release{'s' * (releases > 1)}"
+        code, effect = "status.large", f"it has room for only {count_text(releases, 'more release')}"
     elif size + _MAX_REVOCATION_BYTES <= MAX_STATUS_BYTES[Action.REVOKE]:
         code, effect = (
             "status.releases_refused",

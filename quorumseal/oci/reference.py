@@ -28,7 +28,8 @@ class ImageReference(Frozen):
     digest: str = ""
 
     def __str__(self) -> str:
-        tag, digest = self.tag and f":{self.tag}", self.digest and f"@{self.digest}"
+        tag = f":{self.tag}" if self.tag else ""
+        digest = f"@{self.digest}" if self.digest else ""
         return f"{self.repository_address}{tag}{digest}"
 
     @property

@@ -82,7 +82,8 @@ def note_blocks(history: LogHistory, has: Callable[[datetime], bool]) -> list[Au
 def _describe(
     kind: ExceptionKind, record: ReleaseRecord, request: RequestRecord
 ) -> Iterator[tuple[Severity, str, tuple[str, ...]]]:
-    approvers, ticket = names_text(signers_of(request)), request.ticket and f"Ticket: {request.ticket}"
+    approvers = names_text(signers_of(request))
+    ticket = f"Ticket: {request.ticket}" if request.ticket else None
     reason = tuple(filter(None, [request.reason, ticket]))
     if kind is ExceptionKind.BREAK_GLASS:
         report_steps = (step for step in record.next_steps if step.action is PendingAction.REPORT)

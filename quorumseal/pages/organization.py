@@ -80,6 +80,6 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
         yield AuditNote(
             at=policy.at,
             mark=Severity.WARNING if policy.relaxed or is_recovery else Severity.FACT,
-            says=policy.message + ", and started a recovery log" * is_recovery,
+            says=f"{policy.message}, and started a recovery log" if is_recovery else policy.message,
             details=policy.details,
         )

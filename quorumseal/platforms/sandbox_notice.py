@@ -7,6 +7,6 @@ from typing import Final
 _SYSTEM: Final = {"win32": "Windows", "darwin": "macOS"}.get(sys.platform)
 
 SANDBOX_NOTICE: Final = (
-    _SYSTEM and f"On {_SYSTEM}, inspection is not sandboxed from your files or the network."
+    f"On {_SYSTEM}, inspection is not sandboxed from your files or the network." if _SYSTEM else None
 )
 """A line for screens that show findings, or None on a system where a missing sandbox is a finding."""

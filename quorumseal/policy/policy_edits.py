@@ -171,7 +171,7 @@ def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
         without_keys=config.without_keys - options.remove,
         root=config.root - options.remove,
         offline_keys={name: keys for name, keys in config.offline_keys.items() if name not in options.remove},
-        witnesses=config.witnesses and config.witnesses - options.remove,
+        witnesses=None if config.witnesses is None else config.witnesses - options.remove,
         expires=None if options.renew else config.expires,
     )
 

@@ -119,4 +119,4 @@ def _break_glass_warnings(policy: Policy) -> Iterator[PolicyNotice]:
 
 def _people_needed(rule: Rule) -> int:
     """Count the approvers, plus the requester if the requester cannot be an approver."""
-    return count_seats(rule.quorum) + (not rule.requester_counts)
+    return count_seats(rule.quorum) + (0 if rule.requester_counts else 1)

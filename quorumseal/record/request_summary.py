@@ -193,7 +193,7 @@ def record_requests(
             action=request.action,
             ratifies=follows_break_glass and request.action is Action.RELEASE,
             requester=request.on_behalf_of or request.signer,
-            machine_signer=request.on_behalf_of and request.signer,
+            machine_signer=request.signer if request.on_behalf_of else None,
             reason=attached.reason(request),
             ticket=find_ticket(request),
             files=tuple(

@@ -249,7 +249,9 @@ def _stage_policy(
         # If that list lacks a block, either the block is forged, or the policy would silently end it.
         require(blocked <= blocks_of(policy), "log.blocks")
         blocked, inherited = blocks_of(policy), InheritedOutcomes.of(logged.stored)
-        labels += [index_keys.LOGS, index_keys.origin(policy.log.origin), *[index_keys.GAPS] * is_gap]
+        labels += [index_keys.LOGS, index_keys.origin(policy.log.origin)]
+        if is_gap:
+            labels.append(index_keys.GAPS)
         size = outcome_bytes(witness_state.outcomes)
     else:
         inherited, size = old.inherited, old.outcome_bytes

@@ -85,7 +85,7 @@ class GrpcTransport:
                 "coordinator.answer",
             )
             return LogPage(
-                origin=page.origin and check_log_origin(page.origin),
+                origin=check_log_origin(page.origin) if page.origin else "",
                 start=page.start_index,
                 entries=at_most(MAX_PAGE_ENTRIES, page.entries),
                 frontier=frontier,
@@ -146,7 +146,7 @@ class GrpcTransport:
         with _parsing_response():
             require("/" not in answer.bundle_name, "coordinator.answer")
             return PublishedRelease(
-                bundle_name=answer.bundle_name and check_artifact_name(answer.bundle_name),
+                bundle_name=check_artifact_name(answer.bundle_name) if answer.bundle_name else "",
                 bundle=answer.bundle,
                 status=answer.status_file,
                 places=at_most(MAX_PLACES, answer.published_locations),

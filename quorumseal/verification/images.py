@@ -140,4 +140,5 @@ def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bo
     """
     is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
     is_same_repository = requested.repository_address == approved.repository_address
-    return is_same_repository, len(approved.repository) * is_suffix, requested.tag == approved.tag
+    suffix_length = len(approved.repository) if is_suffix else 0
+    return is_same_repository, suffix_length, requested.tag == approved.tag

@@ -125,10 +125,10 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
         "product": verified.product,
         "version": verified.version,
         "provisional": until is not None,
-        "provisional_until": until and format_timestamp(until),
+        "provisional_until": format_timestamp(until) if until else None,
         "post_quantum": verified.post_quantum,
         "approved_at": format_timestamp(release.commit.entry.at),
-        "revocations_known_until": known_until and format_timestamp(known_until),
+        "revocations_known_until": format_timestamp(known_until) if known_until else None,
         "approvals": {role_tally.role: role_tally.signers for role_tally in release.tally.seats},
         "approval_keys": [
             {"signer": name, "key": key.id, "key_kind": plain(KeyKind.of(key)), "is_revoked": is_revoked}

@@ -169,7 +169,8 @@ def _check_alone(path: str, added: Sequence[str], token_files: Mapping[str, Path
 
 def _cells(row: Row) -> dict[str, Cell]:
     """Return one row of the auditor's table."""
-    seen, item, ceremony = row.seen, row.seen.item, row.release and row.release.ceremony
+    seen, item = row.seen, row.seen.item
+    ceremony = row.release.ceremony if row.release else None
     served = "no" if not seen.is_served else "withdrawn" if item.is_withdrawn else "yes"
     cells: list[Cell] = [row.location.text, *item.key, row.status, row.reason, served, seen.since]
     if row.release and ceremony:
@@ -196,11 +197,20 @@ def _draw(report: Report, screen: Screen, ledger: Ledger, *, show_all: bool) -> 
         _draw_findings(findings, screen, limit=len(findings) if show_all else MAX_SHOWN)
     ledger.save("shown", {warning.text: "" for warning in (warnings if show_all else warnings[:MAX_SHOWN])})
     for index, row in enumerate(report.rows if show_all else ()):
-        release = f"{' late' * row.is_late} as {row.release.ceremony.release}" if row.release else ""
-        state = " (not served)" if not row.seen.is_served else " (withdrawn)" * row.seen.item.is_withdrawn
         if not index:
             screen.line()
-        screen.add(f"{subject_of(row)}: {row.status}{release}{f', {row.reason}' * bool(row.reason)}{state}")
+        screen.add(_describe_row(row))
+
+
+def _describe_row(row: Row) -> str:
+    text = f"{subject_of(row)}: {row.status}"
+    if row.release:
+        text += f" {'late as' if row.is_late else 'as'} {row.release.ceremony.release}"
+    if row.reason:
+        text += f", {row.reason}"
+    if not row.seen.is_served:
+        return f"{text} (not served)"
+    return f"{text} (withdrawn)" if row.seen.item.is_withdrawn else text
 
 
 def _draw_findings(findings: Sequence[Finding], screen: Screen, *, limit: int) -> None:
@@ -226,7 +236,7 @@ def _accept(
     screen.say(Severity.FACT, f"{file} needs {count_text(len(new), 'new line')}.")
     for row in new:
         shipped[(row.location.text, *row.seen.item.key)] = label
-        screen.item(f"{label:4}", subject_of(row) + " (not served)" * (not row.seen.is_served))
+        screen.item(f"{label:4}", subject_of(row) + ("" if row.seen.is_served else " (not served)"))
     _draw_findings(unknown, screen, limit=MAX_SHOWN)
     if new:
         screen.line()

@@ -51,7 +51,7 @@ class Fetcher:
         """Wait until a second after the host's previous turn, and return the deadline for this turn."""
         with self._lock:
             start = max(time.monotonic(), self._next_turn.get(host, 0))
-            self._next_turn[host] = start + (host not in _LOOPBACK)
+            self._next_turn[host] = start if host in _LOOPBACK else start + 1
         time.sleep(max(0, start - time.monotonic()))
         return start + MAX_LOCATION_SECONDS
 

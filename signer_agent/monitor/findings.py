@@ -273,7 +273,8 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
         return None
     # A hold does not excuse a rollback, because one stolen laptop may be enough to put a release on hold.
     if item.tag and seen.is_served and (newer := [other for other in same_name if _is_newer(other, row)]):
-        reason = " The later release is on hold, but is not revoked." * all(other.is_held for other in newer)
+        is_held = all(other.is_held for other in newer)
+        reason = " The later release is on hold, but is not revoked." if is_held else ""
         return Severity.CRITICAL, f"was moved back to an earlier release.{reason}"
     is_replaced = not seen.is_served and item.name in served
     if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):

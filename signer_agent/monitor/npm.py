@@ -145,4 +145,4 @@ def find_difference(item: Item, tarball: bytes) -> str:
     expected |= {"digest": _integrity_of(tarball), "download host": "registry"}
     served = json.loads(item.metadata)
     fields = ", ".join(name for name in expected if fingerprint_of(expected[name]) != served[name])
-    return fields and f"the registry's metadata differs from the tarball in: {fields}"
+    return f"the registry's metadata differs from the tarball in: {fields}" if fields else ""

@@ -72,7 +72,7 @@ def _with_plain_name(item: Item) -> Item:
     item = item if item.url.isascii() else replace(item, url=item.url.encode(errors="replace").decode())
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
-    prefix = "branch " * item.name.startswith("branch ")
+    prefix = "branch " if item.name.startswith("branch ") else ""
     return replace(
         item, name=f"{prefix}{ascii(item.name.removeprefix(prefix))[:100]} {fingerprint_of(item.name)}"
     )

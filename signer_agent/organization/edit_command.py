@@ -254,7 +254,7 @@ def _edit(agent: Agent, config: PolicyConfig) -> str:
 
 def _read_product(text: str) -> tuple[str, str]:
     name, _, like = text.partition("=")
-    return read_name(name), like and read_name(like)
+    return read_name(name), read_name(like) if like else ""
 
 
 def _read_member(text: str) -> tuple[str, frozenset[str]]:

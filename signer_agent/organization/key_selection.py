@@ -60,7 +60,7 @@ class KeyOptions(Frozen):
     @classmethod
     def of(cls, options: KeySelectionOptions) -> "KeyOptions":
         return cls(
-            source=options.key and resolve_source(options.key, Path.cwd()),
+            source=resolve_source(options.key, Path.cwd()) if options.key else options.key,
             is_new=options.new_key,
             is_classical=options.classical,
             passphrase_file=Path(options.passphrase_file).absolute() if options.passphrase_file else None,

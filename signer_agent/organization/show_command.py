@@ -182,7 +182,7 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         "keys": _list_keys(agent, state),
         "blocked": _blocked_names(state),
         "warnings": notice_texts(find_warnings(state.root, state.policy, at=now())),
-        "status_file": {"bytes": state.status_bytes, "warning": size and size.code},
+        "status_file": {"bytes": state.status_bytes, "warning": size.code if size else None},
         "proposals": [
             {"proposal": name_of(proposal), "awaited": awaited_signers(proposal, state)}
             for proposal in proposed

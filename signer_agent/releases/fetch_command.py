@@ -67,7 +67,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    if (options.release is not None) + options.status + (options.log is not None) != 1:
+    if [options.release is not None, options.status, options.log is not None].count(True) != 1:
         next_step = "Specify exactly one of the following: a release, --status, or --log FILE."
         raise UserFacingError("usage.arguments", "Cannot determine what to fetch", next_step)
     with open_agent(options) as agent:

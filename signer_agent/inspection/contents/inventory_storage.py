@@ -65,8 +65,13 @@ def _write_text(text: str) -> bytes:
 
 
 def _write_file(file: ContainedFile) -> bytes:
-    flags = file.is_program * _IS_PROGRAM | file.is_set_uid * _IS_SET_UID
-    flags |= file.has_hidden_text * _HAS_HIDDEN_TEXT | bool(file.git_digest) * _HAS_GIT_DIGEST
+    properties = {
+        _IS_PROGRAM: file.is_program,
+        _IS_SET_UID: file.is_set_uid,
+        _HAS_HIDDEN_TEXT: file.has_hidden_text,
+        _HAS_GIT_DIGEST: bool(file.git_digest),
+    }
+    flags = sum(flag for flag, is_set in properties.items() if is_set)
     digests = bytes.fromhex(file.digest), bytes.fromhex(file.git_digest)
     numbers = _FILE.pack(file.size, min(file.longest_line, _MAX_LINE), flags, *digests)
     return numbers + _write_text(file.link) + _write_text(file.mode)

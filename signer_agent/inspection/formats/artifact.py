@@ -230,7 +230,7 @@ def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
         format=collector.format,
         files=files,
         directories=directories,
-        top_directory="./" * collector.has_dot_prefix + top_directory,
+        top_directory=f"./{top_directory}" if collector.has_dot_prefix else top_directory,
         texts=texts,
         addresses=frozenset(collector.addresses),
         abilities=frozenset(collector.abilities),
