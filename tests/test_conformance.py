@@ -6,12 +6,14 @@ It also checks that the conformance runner detects wrong answers.
 
 import json
 import re
-import runpy
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import chdir, contextmanager
 from datetime import datetime
 from pathlib import Path
-from typing import Any, Final
+from tempfile import TemporaryDirectory
+from typing import Final
 
 import pytest
 
@@ -19,18 +21,26 @@ from quorumseal.cli.main import main
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.witness_checks import WitnessState, append, open_witness_state
+from tests.harness.conformance import CASES, CONFORMANCE, LOGS, RUNNER
 from tests.harness.old_cryptography import DEFECTS, without_mldsa
 
 PROJECT: Final = Path(__file__).parents[1]
-CONFORMANCE: Final = PROJECT / "conformance"
-CASES: Final = sorted((CONFORMANCE / "cases").iterdir())
-LOGS: Final = sorted((CONFORMANCE / "logs").iterdir())
 SPECIFICATION: Final = (PROJECT / "docs/reference/specification.md").read_text(encoding="utf-8")
-RUNNER: Final = runpy.run_path(str(CONFORMANCE / "run"))
 
 
-def read_log(directory: Path) -> Any:
-    return json.loads((directory / "log.json").read_bytes())
+@pytest.fixture
+def runner_scratch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return the directory in which the runner leaves the cases that failed."""
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    return tmp_path
+
+
+@contextmanager
+def inside(name: str) -> Iterator[None]:
+    """Unpack a case into a temporary directory, and make that the working directory."""
+    with TemporaryDirectory() as directory, chdir(directory):
+        RUNNER["unpack"](CASES[name], Path(directory))
+        yield
 
 
 def files_in(directory: Path) -> dict[str, bytes]:
@@ -54,19 +64,23 @@ def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
     return {"accepted": {"head": witness_state.head, "checkpoint": witness_state.checkpoint.text}}
 
 
+def start_runner(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, str(CONFORMANCE / "run"), *map(str, arguments)]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
 def run(pattern: str, program: str) -> subprocess.CompletedProcess[str]:
-    words = [sys.executable, str(CONFORMANCE / "run"), "--only", pattern, sys.executable, "-c", program]
-    return subprocess.run(words, capture_output=True, text=True, check=False)
+    return start_runner("--only", pattern, sys.executable, "-c", program)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("directory", CASES, ids=lambda directory: directory.name)
+@pytest.mark.parametrize("name", CASES)
 def test_the_verify_command_passes_each_conformance_case(
-    directory: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    case = RUNNER["read_case"](directory)
-    monkeypatch.chdir(directory)
-    exit_code = main(RUNNER["arguments_of"](case))
+    case = CASES[name]
+    with inside(name):
+        exit_code = main(RUNNER["arguments_of"](case))
     assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
 
 
@@ -80,31 +94,30 @@ def test_the_command_asks_for_a_newer_library_if_it_cannot_check_a_second_signat
     name: str,
     finds_files: bool,
     defect: str,
-    monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    arguments = RUNNER["arguments_of"](RUNNER["read_case"](CONFORMANCE / "cases" / name))
+    arguments = RUNNER["arguments_of"](CASES[name])
     if finds_files:
         arguments = [argument for argument in arguments if argument not in ("--status", "status.json")]
-    monkeypatch.chdir(CONFORMANCE / "cases" / name)
-    with without_mldsa(defect):
+    with inside(name), without_mldsa(defect):
         exit_code = main(arguments)
     printed = capsys.readouterr().out
     assert (exit_code, json.loads(printed)["code"]) == (2, "usage.install")
     assert "does not support ML-DSA" in printed
 
 
-@pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
-def test_the_witness_checks_give_the_expected_result_for_each_conformance_log(directory: Path) -> None:
-    log, lines = read_log(directory), (directory / "entries.jsonl").read_bytes().splitlines()
+@pytest.mark.parametrize("name", LOGS)
+def test_the_witness_checks_give_the_expected_result_for_each_conformance_log(name: str) -> None:
+    log = LOGS[name]
+    lines = [entry.encode() for entry in log["entries"]]
     expected = {verdict: log[verdict] for verdict in ("accepted", "refused") if verdict in log}
     assert witness(lines, log["root"], datetime.fromisoformat(log["at"])) == expected
 
 
 def test_every_rule_has_an_accepted_and_a_refused_case() -> None:
     rules = set(re.findall(r"^\*\*([A-Z][0-9]*)\.\*\*", SPECIFICATION, re.MULTILINE))
-    cases = [(case["rule"], case["exit"] == 0) for case in map(RUNNER["read_case"], CASES)]
-    logs = [(log["rule"], "accepted" in log) for log in map(read_log, LOGS)]
+    cases = [(case["rule"], case["exit"] == 0) for case in CASES.values()]
+    logs = [(log["rule"], "accepted" in log) for log in LOGS.values()]
     for wanted in True, False:
         assert {rule for rule, accepted in cases + logs if accepted == wanted and rule[0].isupper()} == rules
 
@@ -112,8 +125,8 @@ def test_every_rule_has_an_accepted_and_a_refused_case() -> None:
 def test_the_cases_have_exactly_the_codes_of_the_specification() -> None:
     dotted = set(re.findall(r"`([a-z]+\.[a-z_]+)`", SPECIFICATION))
     codes = {log for log in dotted if not log.endswith(".json") and not log.startswith("usage.")}
-    cases = {case["answer"].get("code") for case in map(RUNNER["read_case"], CASES)}
-    logs = {log["refused"]["code"] for log in map(read_log, LOGS) if "refused" in log}
+    cases = {case["answer"].get("code") for case in CASES.values()}
+    logs = {log["refused"]["code"] for log in LOGS.values() if "refused" in log}
     assert (cases | logs) - {None} == codes
 
 
@@ -123,10 +136,49 @@ def test_the_committed_cases_match_the_generator_and_have_portable_names_and_siz
     kept, written = files_in(CONFORMANCE), files_in(tmp_path)
     stale = sorted(name for name in kept | written if kept.get(name) != written.get(name))
     assert not stale, "run conformance/generate"
+    assert start_runner("--unpack", tmp_path / "unpacked").returncode == 0
+    unpacked = files_in(tmp_path / "unpacked")
+    assert {name.split("/")[1] for name in unpacked} == {*CASES, *LOGS}
     # Windows limits a path to 260 characters, forbids some characters, and ignores case.
-    assert [name for name in kept if not re.fullmatch(r"[\w/ ().@%-]{1,120}", name, re.ASCII)] == []
-    assert len({name.lower() for name in kept}) == len(kept)
-    assert max(map(len, kept.values())) < 1_000_000
+    names = [*kept, *unpacked]
+    assert [name for name in names if not re.fullmatch(r"[\w/ ().@%-]{1,120}", name, re.ASCII)] == []
+    assert len({name.lower() for name in names}) == len(names)
+    assert max(map(len, unpacked.values())) < 1_000_000
+
+
+@pytest.mark.parametrize(
+    ("contents", "files", "description"),
+    [
+        (
+            {"files": {"a/b": "é\r\n"}, "files_base64": {"c": "/w=="}},
+            {"a/b": b"\xc3\xa9\r\n", "c": b"\xff"},
+            "case.json",
+        ),
+        ({"entries": ["{}", "[]"]}, {"entries.jsonl": b"{}\n[]\n"}, "log.json"),
+    ],
+)
+def test_an_unpacked_case_has_the_exact_bytes_of_its_files_and_a_description(
+    contents: dict[str, object], files: dict[str, bytes], description: str
+) -> None:
+    assert RUNNER["files_of"]({"rule": "U", **contents}) == {**files, description: b'{\n  "rule": "U"\n}\n'}
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        ("--unpack .", "already exists"),
+        ("--unpack new true", "cannot be combined"),
+        ("true --unpack new", "cannot be combined"),
+        ("--unpack new --only no-such-case", "no case matches"),
+    ],
+)
+def test_the_runner_unpacks_nothing_if_its_arguments_are_invalid(
+    arguments: str, error: str, tmp_path: Path
+) -> None:
+    with chdir(tmp_path):
+        ran = start_runner(*arguments.split())
+    assert (ran.returncode, error in ran.stderr) == (2, True)
+    assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.slow
@@ -140,10 +192,13 @@ def test_the_committed_cases_match_the_generator_and_have_portable_names_and_siz
         (3, "refused: quorum.short", "null"),
     ],
 )
-def test_the_runner_passes_only_the_expected_answer(exit_code: int, printed: str, fault: str | None) -> None:
+def test_the_runner_passes_only_the_expected_answer(
+    exit_code: int, printed: str, fault: str | None, runner_scratch: Path
+) -> None:
     ran = run("C7-nobody-approves", f"print({printed!r}); raise SystemExit({exit_code})")
     if fault is None:
         assert (ran.returncode, ran.stdout) == (0, "1 of 1 cases passed\n")
+        assert list(runner_scratch.iterdir()) == []
     else:
         assert (ran.returncode, fault in ran.stdout) == (1, True)
 
@@ -155,7 +210,7 @@ def test_the_runner_passes_only_the_expected_answer(exit_code: int, printed: str
 def test_the_runner_checks_whether_a_proof_is_reported_as_post_quantum(
     name: str, right: bool, wrong: tuple[object, ...]
 ) -> None:
-    case = RUNNER["read_case"](CONFORMANCE / "cases" / name)
+    case = CASES[name]
     printed = {"verified": True, "product": "widget", "version": "1.0", "provisional": False}
     assert RUNNER["find_fault"](case, 0, json.dumps({**printed, "post_quantum": right})) is None
     assert RUNNER["find_fault"](case, 0, json.dumps(printed))
@@ -170,10 +225,11 @@ def test_the_runner_starts_a_real_verifier_in_each_directory() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("runner_scratch")
 def test_the_runner_prints_a_command_that_reproduces_a_failure() -> None:
     name = "C7-nobody-approves"
     printed = run(name, "import os; raise SystemExit('in ' + os.path.basename(os.getcwd()))").stdout
-    assert RUNNER["read_case"](CONFORMANCE / "cases" / name)["says"] in printed
+    assert CASES[name]["says"] in printed
     assert f"stderr: in {name}\n" in printed
     (repeat,) = re.findall(r"repeat: (.*)", printed)
     assert subprocess.run(["sh", "-c", repeat], capture_output=True, text=True).stderr == f"in {name}\n"

@@ -27,13 +27,14 @@ from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, Envelope, pre_authen
 from quorumseal.proofs.signatures.keys import HybridPrivateKey, MlDsaPrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.verification.bundle_discovery import check_bundle_name
+from tests.harness.conformance import CASES, RUNNER
 from tests.harness.keys import secret
 
 PROJECT: Final = Path(__file__).parents[1]
 SPECIFICATION: Final = (PROJECT / "docs/reference/specification.md").read_text(encoding="utf-8")
 CASE_NAME: Final = "V6-release-is-revoked"
-CASE: Final = PROJECT / "conformance/cases" / CASE_NAME
-BUNDLE: Final = read_file((CASE / "bundle.json").read_bytes(), Bundle)
+CASE_FILES: Final = RUNNER["files_of"](CASES[CASE_NAME])
+BUNDLE: Final = read_file(CASE_FILES["bundle.json"], Bundle)
 POLICY: Final = read_payload(BUNDLE.signed.policy.payload, Policy)
 CAROLS_APPROVAL: Final = read_body(BUNDLE.entries[2], Envelope)
 WITNESS: Final = POLICY.log.witnesses[0]
@@ -54,7 +55,7 @@ def labeled_values(marker: str) -> dict[str, str]:
 
 
 def case_json(name: str) -> Any:
-    return json.loads((CASE / name).read_bytes())
+    return json.loads(CASE_FILES[name])
 
 
 def test_the_example_trust_file_and_result_match_the_cited_conformance_case() -> None:
@@ -78,7 +79,7 @@ def test_the_example_key_id_matches_the_approvers_key() -> None:
 
 
 def test_the_example_heads_are_computed_from_the_example_outcomes() -> None:
-    status = read_payload(read_file((CASE / "status.json").read_bytes(), StatusFile).status.payload, Status)
+    status = read_payload(read_file(CASE_FILES["status.json"], StatusFile).status.payload, Status)
     heads = {f"head {index}": head for index, head in enumerate(heads_of(status.outcomes))}
     outcomes = {
         f"outcome {index}": canonical_json(outcome.to_json()).decode()

@@ -4,7 +4,9 @@
 import argparse
 import json
 import re
-from collections.abc import Iterator, Mapping
+from base64 import b64encode
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
 from importlib import import_module
 from pathlib import Path
 from typing import Final
@@ -30,14 +32,20 @@ EXIT_CODES: Final = {
 }
 
 
-def write_all(directory: Path) -> None:
-    for rule, says, code, scene in _rows("CASES"):
-        case = _describe(rule, says, _case(code, scene))
-        _write(directory / "cases" / _name(rule, says), {**scene.files, "case.json": case})
-    for rule, says, code, scene in _rows("LOGS"):
-        entries = b"".join(entry.data + b"\n" for entry in (*scene.earlier, *scene.log.entries))
-        log = _describe(rule, says, _log(code, scene))
-        _write(directory / "logs" / _name(rule, says), {"entries.jsonl": entries, "log.json": log})
+def write_cases(
+    directory: Path, table_name: str, fields_of: Callable[[str, Scene], dict[str, object]]
+) -> None:
+    """Write one file for each rule, with its cases in the order of their names."""
+    by_rule: dict[str, dict[str, object]] = defaultdict(dict)
+    for rule, says, code, scene in _rows(table_name):
+        name = _name(rule, says)
+        if name in by_rule[rule]:
+            raise SystemExit(f"Two cases have the name {name}. Change the description of one of them.")
+        by_rule[rule][name] = {"rule": rule, "says": f"{says}.", **fields_of(code, scene)}
+    directory.mkdir(parents=True)
+    for rule, cases in by_rule.items():
+        text = json.dumps(dict(sorted(cases.items())), indent=2)
+        (directory / f"{rule}.json").write_bytes(text.encode() + b"\n")
 
 
 def _rows(table_name: str) -> Iterator[tuple[str, str, str, Scene]]:
@@ -63,19 +71,30 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
         "at": scene.time or format_timestamp(scene.now),
         "exit": EXIT_CODES.get(code, REFUSED),
         "answer": answer,
+        **_pack_files(scene.files),
     }
+
+
+def _pack_files(files: Mapping[str, bytes]) -> dict[str, object]:
+    """Return the fields that contain a case's files. Only a file that is not UTF-8 is encoded in base64."""
+    texts, binaries = {}, {}
+    for path, data in sorted(files.items()):
+        try:
+            texts[path] = data.decode()
+        except UnicodeDecodeError:
+            binaries[path] = b64encode(data).decode()
+    return {"files": texts, "files_base64": binaries} if binaries else {"files": texts}
 
 
 def _log(code: str, scene: Scene) -> dict[str, object]:
     """Return the JSON of a witness test case. If the log must be rejected, its last entry has the fault."""
-    given = {"root": scene.pinned, "at": format_timestamp(scene.now)}
+    entries = [entry.data.decode() for entry in (*scene.earlier, *scene.log.entries)]
+    fields: dict[str, object] = {"root": scene.pinned, "at": format_timestamp(scene.now)}
     if code == ACCEPTED:
-        return {**given, "accepted": {"head": scene.head, "checkpoint": scene.log.checkpoint.text}}
-    return {**given, "refused": {"index": len(scene.earlier) + len(scene.log.entries) - 1, "code": code}}
-
-
-def _describe(rule: str, says: str, fields: Mapping[str, object]) -> bytes:
-    return json.dumps({"rule": rule, "says": f"{says}.", **fields}, indent=2).encode() + b"\n"
+        fields["accepted"] = {"head": scene.head, "checkpoint": scene.log.checkpoint.text}
+    else:
+        fields["refused"] = {"index": len(entries) - 1, "code": code}
+    return {**fields, "entries": entries}
 
 
 def _name(rule: str, says: str) -> str:
@@ -83,16 +102,10 @@ def _name(rule: str, says: str) -> str:
     return "-".join((rule, *(word for word in words if word not in ("a", "an", "the"))))
 
 
-def _write(directory: Path, files: Mapping[str, bytes]) -> None:
-    directory.mkdir(parents=True)  # This fails if two descriptions produce the same directory name.
-    for name, data in files.items():
-        (directory / name).parent.mkdir(parents=True, exist_ok=True)
-        (directory / name).write_bytes(data)
-
-
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("directory", type=Path)
 parser.add_argument("--save-signatures", action="store_true", help="update stored_signatures.bin")
 options = parser.parse_args()
 with stored_signatures(save=options.save_signatures):
-    write_all(options.directory)
+    write_cases(options.directory / "cases", "CASES", _case)
+    write_cases(options.directory / "logs", "LOGS", _log)

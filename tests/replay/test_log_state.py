@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests for replaying a log, including logs that a hostile coordinator wrote."""
 
-import json
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -34,14 +32,13 @@ from quorumseal.replay.statement_checks import is_logged
 from quorumseal.rules.proposals import build_signed_policy
 from quorumseal.statements.notes import Extension, KeyBlock, Reminder, Unreadable
 from quorumseal.statements.policy_settings import agent_keys_of
+from tests.harness.conformance import LOGS
 from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
 from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
 from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 from tests.rules.submission_helpers import attempt
-
-LOGS = sorted((Path(__file__).parents[2] / "conformance" / "logs").iterdir())
 
 
 def reread(state: LogState, store: MemoryStore) -> LogState:
@@ -51,15 +48,13 @@ def reread(state: LogState, store: MemoryStore) -> LogState:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
-def test_replay_with_a_snapshot_reload_after_each_entry_matches_the_conformance_cases(
-    directory: Path,
-) -> None:
-    told, store = json.loads((directory / "log.json").read_bytes()), MemoryStore()
+@pytest.mark.parametrize("name", LOGS)
+def test_replay_with_a_snapshot_reload_after_each_entry_matches_the_conformance_cases(name: str) -> None:
+    told, store = LOGS[name], MemoryStore()
     at, state = read_instant(told["at"]), None
     try:
-        for line in (directory / "entries.jsonl").read_bytes().split(b"\n")[:-1]:
-            entry = read_entry(line)
+        for line in told["entries"]:
+            entry = read_entry(line.encode())
             state = reread(
                 append_entry(state, entry, store, at=at)
                 if state

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from quorumseal.platforms.windows_quoting import quote_for_windows
-from tests.windows.wine import GUEST, ROOT, Wine, agent_pipe, windows_path
+from tests.harness.conformance import CASES
+from tests.windows.wine import GUEST, Wine, agent_pipe, windows_path
 
 pytestmark = pytest.mark.slow
 
@@ -27,7 +28,7 @@ POWERSHELL_ONLY = ["$(ni x)", "`$a", "%PATH%", "a\u201d;ni x;\u201c", "$a&echo>x
 
 
 def test_all_conformance_cases_pass(wine: Wine) -> None:
-    total = len([*(ROOT / "conformance/cases").glob("*/case.json")])
+    total = len(CASES)
     assert total > 700
     assert wine.run(windows_path(GUEST / "conformance_cases.py")) == f"{total} cases passed on win32\n"
 

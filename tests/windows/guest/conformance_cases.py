@@ -6,16 +6,23 @@ import runpy
 import sys
 from contextlib import chdir, redirect_stderr, redirect_stdout
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from quorumseal.cli.main import main
 
 runner, passed = runpy.run_path(str(Path(__file__).parents[3] / "conformance/run")), 0
-for file in sorted(runner["CASES"].glob("*/case.json")):
-    case, out = runner["read_case"](file.parent), io.StringIO()
-    with chdir(file.parent), redirect_stdout(out), redirect_stderr(io.StringIO()):
+for name, case in runner["read_cases"]("cases").items():
+    out = io.StringIO()
+    with (
+        TemporaryDirectory() as directory,
+        chdir(directory),
+        redirect_stdout(out),
+        redirect_stderr(io.StringIO()),
+    ):
+        runner["unpack"](case, Path(directory))
         code = int(main(runner["arguments_of"](case)))
     if fault := runner["find_fault"](case, code, out.getvalue()):
-        print(file.parent.name, fault)
+        print(name, fault)
     else:
         passed += 1
 print(f"{passed} cases passed on {sys.platform}")
