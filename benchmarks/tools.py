@@ -201,7 +201,7 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
     """Release, download, and deliver ``offer``, and return it."""
     file, accept_warnings = (
         f"'{offer.directory}/widget.tar.gz'",
-        "--accept-warnings autostart,unreadable,baseline-missing --reason Measured.",
+        "--accept-warnings unreadable,baseline-missing --reason Measured.",
     )
     line = f"request widget@{version} {file} --image {offer.image} {accept_warnings} --yes"
     team.run("alice", line)

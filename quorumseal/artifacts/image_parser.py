@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Parses container image indexes, manifests, and configurations, both from registries and from saved images.
+"""Parses container image indexes, manifests, and configurations from registries.
 
 Container runtimes disagree about unusual images. Go matches JSON field names in any case, containerd skips
 layers whose media type it does not know, and podman unpacks them. An attacker could use any difference
@@ -20,7 +20,7 @@ from typing import Any, Final, NoReturn
 
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.errors import quoted
-from quorumseal.frozen import Frozen, Hidden, replace
+from quorumseal.frozen import Frozen, replace
 from quorumseal.proofs.strict_json.values import digest_of
 
 MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
@@ -28,19 +28,14 @@ INDEX: Final = "application/vnd.oci.image.index.v1+json"
 MANIFESTS: Final = (MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
 INDEXES: Final = (INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
 CONFIG: Final = "application/vnd.oci.image.config.v1+json"
-LAYER_COMPRESSIONS: Final = {
-    "application/vnd.oci.image.layer.v1.tar": "",
-    "application/vnd.oci.image.layer.v1.tar+gzip": ".gz",
-    "application/vnd.oci.image.layer.v1.tar+zstd": ".zst",
-    "application/vnd.docker.image.rootfs.diff.tar": "",
-    "application/vnd.docker.image.rootfs.diff.tar.gzip": ".gz",
-}
-"""The media types that every runtime unpacks, and the compression that each one declares."""
-ARTIFACT_TYPE: Final = "Artifact type"
-"""The name of a setting that only non-image OCI artifacts, such as Helm charts, have.
-
-Non-image artifacts cannot be run.
-"""
+_LAYER_TYPES: Final = (
+    "application/vnd.oci.image.layer.v1.tar",
+    "application/vnd.oci.image.layer.v1.tar+gzip",
+    "application/vnd.oci.image.layer.v1.tar+zstd",
+    "application/vnd.docker.image.rootfs.diff.tar",
+    "application/vnd.docker.image.rootfs.diff.tar.gzip",
+)
+"""The media types that every runtime unpacks."""
 MAX_MANIFEST_BYTES: Final = 4 << 20
 """The size limit for a manifest, a configuration, or an attachment. Registries reject larger manifests."""
 MAX_PLATFORMS: Final = 64
@@ -51,10 +46,6 @@ _ATTESTATION_PLATFORM: Final = {"os": "unknown", "architecture": "unknown"}
 _ATTESTATION_LAYER: Final = "application/vnd.in-toto+json"
 _ATTESTATION_ANNOTATION: Final = re.compile(r"vnd\.docker\.reference\.|org\.opencontainers\.image\.(?!ref\.)")
 """Matches the annotations allowed on an attestation. Other annotations could give it an image name."""
-_STATEMENT_START: Final = re.compile(rb'\s*\{\s*"_type"\s*:\s*"https://in-toto\.io/Statement/')
-STATEMENT_HEAD_BYTES: Final = 156
-"""How many bytes of a blob ``is_statement`` examines. The checksum field of a tar header ends here."""
-FALSE_ATTESTATION: Final = "its index lists an image as if it were an attestation"
 _DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
 _PLATFORM_FIELDS: Final = ("os", "architecture", "variant", "os.version")
 _DESCRIPTOR_FIELDS: Final = ("mediaType", "digest", "size", "urls", "data", "annotations", "platform")
@@ -110,8 +101,6 @@ class Platform(Frozen):
     layers: tuple[Descriptor, ...]
     annotations: dict[str, str]
     """The annotations of the index, the manifest, and its blobs. Each key names the annotation's source."""
-    documents: Hidden[tuple[bytes, bytes]]
-    """The manifest and the configuration, byte for byte."""
 
     @property
     def digest(self) -> str:
@@ -129,8 +118,6 @@ class Image(Frozen):
     platforms: tuple[Platform, ...]
     is_index: bool
     """Whether ``digest`` identifies an index, in which case each platform has its own manifest digest."""
-    attestations: tuple[Descriptor, ...] = ()
-    """The in-toto statements in the index. Readers of these blobs must check them with ``is_statement``."""
 
 
 FetchDocument = Callable[[Descriptor], bytes]
@@ -306,14 +293,14 @@ def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
     index_annotations = [
         (f"of the index {name}", text) for name, text in _read_text_map(index.get("annotations")).items()
     ]
-    platforms, attestations = list[Platform](), list[Descriptor]()
+    platforms = list[Platform]()
     for entry in entries:
         manifest, name = read_descriptor(entry), _read_platform_name(entry.get("platform") or {})
         if manifest.media_type not in MANIFESTS:
             refuse_image("its index lists something other than an image, such as another index")
-        document = fetch_checked(manifest, fetch)
+        document = _fetch_checked(manifest, fetch)
         if entry.get("platform") == _ATTESTATION_PLATFORM:
-            attestations += _read_attestation(manifest, document, fetch)
+            _check_attestation(manifest, document, fetch)
             continue
         annotated = replace(manifest, annotations=(*index_annotations, *manifest.annotations))
         platform = _read_platform(annotated, document, fetch)
@@ -324,12 +311,10 @@ def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
     names = {platform.name for platform in platforms}
     if not 1 <= len(platforms) <= MAX_PLATFORMS or len(names) != len(platforms):
         refuse_image(f"it must list 1 to {MAX_PLATFORMS} platforms, each once, but lists {len(platforms)}")
-    return Image(
-        digest=top.digest, platforms=tuple(platforms), is_index=True, attestations=tuple(attestations)
-    )
+    return Image(digest=top.digest, platforms=tuple(platforms), is_index=True)
 
 
-def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
+def _fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
     """Load the document that a descriptor refers to, and verify its digest and size."""
     data = fetch(descriptor)
     if (digest_of(data), len(data)) != (descriptor.digest, descriptor.size):
@@ -337,14 +322,14 @@ def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
     return data
 
 
-def _read_attestation(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> list[Descriptor]:
-    """Return the statements in an attestation manifest.
+def _check_attestation(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> None:
+    """Refuse an image that poses as an attestation manifest.
 
     Reviews skip attestations, so an attestation must have no image name and nothing that could be run.
     """
     fields = read_manifest(data, manifest.media_type)
     statements = [*map(read_descriptor, objects_in(fields, "layers"))]
-    configuration = read_configuration(fetch_checked(read_descriptor(fields.get("config")), fetch))
+    configuration = read_configuration(_fetch_checked(read_descriptor(fields.get("config")), fetch))
     if (
         configuration.settings
         or configuration.labels
@@ -352,19 +337,7 @@ def _read_attestation(manifest: Descriptor, data: bytes, fetch: FetchDocument) -
         or not all(_ATTESTATION_ANNOTATION.match(name) for name, _ in manifest.annotations)
         or not all(statement.media_type == _ATTESTATION_LAYER for statement in statements)
     ):
-        refuse_image(FALSE_ATTESTATION)
-    return statements
-
-
-def is_statement(head: bytes) -> bool:
-    """Return whether a blob starts like an in-toto statement and cannot also be an image layer.
-
-    Parsing the blob would not be enough, because a valid JSON document can also be a valid tar archive. The
-    bytes where a tar header stores its size, time, and checksum must therefore be ASCII and not a number.
-    """
-    head = head[:STATEMENT_HEAD_BYTES]
-    is_text = head.isascii() and b"\0" not in head
-    return is_text and bool(_STATEMENT_START.match(head) and head[124:].strip(b"01234567 "))
+        refuse_image("its index lists an image as if it were an attestation")
 
 
 def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> Platform:
@@ -373,11 +346,11 @@ def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> P
     if len(layers) > _MAX_LAYERS:
         refuse_image(f"it has {len(layers)} layers")
     config = read_descriptor(fields.get("config"))
-    config_data = fetch_checked(config, fetch)
+    config_data = _fetch_checked(config, fetch)
     configuration = read_configuration(config_data)
     has_image_config = config.media_type in _CONFIGS
     if not has_image_config and manifest.media_type == MANIFEST and configuration.diff_ids is None:
-        described = {ARTIFACT_TYPE: _printable(config.media_type), "Artifact config": config_data.decode()}
+        described = {"Artifact type": _printable(config.media_type), "Artifact config": config_data.decode()}
         described["Layer types"] = _printable(shlex.join(layer.media_type for layer in layers))
         configuration = replace(configuration, settings=described | configuration.settings)
     else:
@@ -399,7 +372,6 @@ def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> P
             for source in annotations
             for name, text in annotations[source]
         },
-        documents=(data, config_data),
     )
 
 
@@ -409,7 +381,7 @@ def _check_layers(config: Descriptor, configuration: Configuration, layers: tupl
             f"its configuration has the type {quoted(config.media_type)}, which only some runtimes run"
         )
     for layer in layers:
-        if layer.media_type not in LAYER_COMPRESSIONS:
+        if layer.media_type not in _LAYER_TYPES:
             refuse_image(f"it has a layer of the type {quoted(layer.media_type)}, which some runtimes skip")
     if configuration.diff_ids is None or len(configuration.diff_ids) != len(layers):
         refuse_image("its manifest and its configuration list different numbers of layers")

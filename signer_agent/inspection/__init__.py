@@ -16,8 +16,8 @@ accepted explicitly by the approver. The findings are signed together with the a
 An inspection has three stages: reading the artifacts, comparing them, and merging the findings. First, the
 readers in ``formats`` turn each artifact into an *inventory*: the name, size, digest, and mode of every file,
 plus the text of the few files that tell an installer what to run or download. Second, ``contents`` compares
-that inventory with the inventory of the *baseline*, using the knowledge of npm, pip, Java, dpkg, and
-container runtimes in ``installers``. Third, the findings are merged so that each code appears once, which
+that inventory with the inventory of the *baseline*, using the knowledge of npm, pip, Java, and
+dpkg in ``installers``. Third, the findings are merged so that each code appears once, which
 prevents a flood of trivial findings from displacing an important one. Separately, ``evidence`` evaluates the
 reports that the requester attached, and ``diff`` shows the changed lines if the approver asks for them.
 

@@ -46,7 +46,7 @@ def fact(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
 
 
 def label_finding(finding: Finding, where: str) -> Finding:
-    """Return the finding with its quotes prefixed by ``where``, the name of an artifact or platform."""
+    """Return the finding with its quotes prefixed by ``where``, the name of an artifact."""
     return replace(finding, quotes=tuple(f"{where}: {quote}" for quote in finding.quotes) or (where,))
 
 

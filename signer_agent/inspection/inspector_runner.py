@@ -88,8 +88,6 @@ class InspectionInput(JsonObject):
     """The locations of the product's targets in the policy, such as ``npm:widget``, without registry URLs."""
     memory: str | None = None
     """The inspector's cache directory. The agent does not search for a baseline artifact that is cached."""
-    fetch: tuple[str, ...] = ()
-    """The prefixes of the addresses that the inspector may contact, as in the agent's ``fetch`` setting."""
 
 
 class InspectionResult(JsonObject):

@@ -25,8 +25,6 @@ class ArchiveFormat(StrEnum):
     ZIP = "zip"
     """A zip archive, including a wheel or a jar."""
     DEBIAN = "deb"
-    IMAGE = "image"
-    """A container image, saved as a file."""
     FILE = "file"
     """A single file that is not an archive in any of the other formats."""
 
@@ -91,8 +89,6 @@ class Inventory(Frozen):
     """The host names of the URLs in the artifact's code."""
     abilities: frozenset[str] = frozenset()
     """The capabilities of the code that attacks often rely on, such as starting other programs."""
-    settings: Mapping[str, str] = field(default_factory=dict)
-    """The settings of a container image, such as ``Entrypoint``. A list is stored as shell-quoted words."""
     outside: tuple[str, ...] = ()
     """Files that would be written outside the directory into which the artifact is unpacked."""
     duplicates: tuple[str, ...] = ()

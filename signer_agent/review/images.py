@@ -12,7 +12,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, images_in
+from quorumseal.statements.image_file_split import RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.inspection.image_lookup import ImageDescription, ImageQuery, describe
 
@@ -24,13 +24,6 @@ class ResolvedImage(Frozen):
 
     requested: RequestedImage
     described: ImageDescription
-    was_typed: bool = False
-    """Whether the local user typed the image reference, which permits the agent to contact its registry."""
-
-    @property
-    def repository(self) -> str:
-        """The image's repository, written as an entry of the ``fetch`` setting."""
-        return IMAGE_SCHEME + self.requested.repository
 
     @property
     def matches(self) -> bool:
@@ -52,7 +45,7 @@ def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
         if image_description.trouble:
             raise image_description.trouble.explain()
     return tuple(
-        ResolvedImage(requested=images_in(description.artifacts)[0], described=description, was_typed=True)
+        ResolvedImage(requested=images_in(description.artifacts)[0], described=description)
         for description in described
     )
 

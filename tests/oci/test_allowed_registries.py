@@ -7,9 +7,8 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import digest_of
-from signer_agent.inspection.inspector_runner import Baseline, LocalFile
+from signer_agent.inspection.inspector_runner import LocalFile
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import START
 from tests.oci.fake_registry import FakeRegistry, Reply, small_registry
 from tests.oci.small_image import small_image
 from tests.signer_agent.inspection.archives import entry, tar
@@ -47,21 +46,20 @@ def test_a_review_contacts_no_registry_that_the_approver_has_not_allowed(
 
     _allow(people, "alice", f"oci://{registry.host}/widget")
     assert "The image matches" in people.run("alice", "review widget@1.0").text
-    assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" in dict(registry.heard)
+    assert MANIFEST_REQUEST in dict(registry.heard)
 
 
 @pytest.mark.inspected
-def test_a_requester_who_also_approves_inspects_the_image_that_they_typed(
+def test_the_review_of_an_image_reads_no_layer_and_says_so_without_a_warning(
     people: CliOrg, registry: FakeRegistry
 ) -> None:
     IMAGE.place(registry, "1.0")
-    _allow(people, "alice")
-    people.run(
-        "alice",
-        f"request widget@1.0 --image {registry.host}/widget:1.0 --yes --accept-warnings autostart "
-        "--reason New.",
-    )
-    assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" in dict(registry.heard)
+    _allow(people, "alice")  # Typing the image's address is enough for a requester who also approves.
+    _allow(people, "carol", f"oci://{registry.host}")
+    requested = people.run("alice", f"request widget@1.0 --image {registry.host}/widget:1.0 --yes")
+    for shown in (requested, people.run("carol", "approve widget@1.0 --yes")):
+        assert "? The contents of container images were not inspected" in shown.text
+    assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" not in dict(registry.heard)
 
 
 @pytest.mark.parametrize("via", ["redirect", "token realm"])
@@ -109,12 +107,4 @@ def test_the_inspector_of_a_machine_agent_contacts_no_registry_by_default(regist
     """A machine agent starts the inspector without describing the request's images first."""
     codes = codes_of(sample(_as_artifact(registry)))
     assert registry.heard == []
-    assert "image-unread" in codes
-
-
-def test_the_registry_of_the_baseline_must_be_allowed_too(registry: FakeRegistry) -> None:
-    with small_registry() as former:
-        baseline = Baseline(version="0.9", asked_at=START, artifacts=(_as_artifact(former),))
-        codes = codes_of(sample(_as_artifact(registry), baseline=baseline, fetch=(f"oci://{registry.host}",)))
-        assert former.heard == []
-    assert "baseline-missing" in codes
+    assert codes == set()

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.artifacts.image_parser import INDEX, MAX_MANIFEST_BYTES
 from quorumseal.oci.credentials import RegistryCredentials
 from quorumseal.oci.reference import read_reference
@@ -219,3 +220,21 @@ def test_a_manifest_that_could_be_read_as_an_image_or_an_index_is_refused() -> N
     ):
         with refuses("image.malformed", match="could be read either as"):
             FetchedManifest(data=said, media_type=INDEX).read()
+
+
+@pytest.mark.parametrize(
+    ("reply", "reason"),
+    [
+        (Reply(body=b"other"), "sent content that does not match"),
+        (Reply(endless=True), "larger than the image's manifest declares"),
+        (Reply(503), "returned HTTP status 503"),
+        (Reply(401), "denied permission to read"),
+    ],
+)
+def test_copying_a_layer_fails_if_the_registry_replaces_or_withholds_it(
+    registry: FakeRegistry, reply: Reply, reason: str
+) -> None:
+    registry.lies[f"GET /v2/widget/blobs/{digest_of(b'layer')}"] = reply
+    source = Repository(read_reference(f"{registry.host}/widget"), allowlist=None)
+    with pytest.raises(ImageError, match=reason):
+        source.copy_layer(digest_of(b"layer"), 5, len)

@@ -3,8 +3,7 @@
 
 ``release_comparison`` pairs each artifact with its counterpart in the previous release. ``sandboxed_reader``
 then reads both into an ``inventory``, which describes the files inside an artifact, and runs the rules in
-``changes`` on the two inventories. ``registry_images`` reads and compares container images that must first be
-downloaded.
+``changes`` on the two inventories. The contents of container images are not inspected.
 
 ``inventory_storage`` serializes an inventory, so that it can leave the sandbox and be stored in a cache. With
 the cache, a later review does not need the files of the previous release. ``source_files`` compares an

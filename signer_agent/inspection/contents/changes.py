@@ -9,7 +9,6 @@ The rules parse untrusted text, so callers run them through ``sandboxed_reader.c
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
-from posixpath import dirname
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
@@ -19,7 +18,7 @@ from quorumseal.terminal.formatting import count_text, size_text
 from signer_agent.inspection.contents.source_files import SourceFiles, compare_with_source
 from signer_agent.inspection.findings import critical, fact, warning
 from signer_agent.inspection.formats.source_code import MAX_READABLE_LINE_BYTES, is_code
-from signer_agent.inspection.installers import containers, debian, java, npm, python
+from signer_agent.inspection.installers import debian, java, npm, python
 from signer_agent.inspection.installers.execution_hooks import (
     AT_INSTALLATION,
     ExecutionHook,
@@ -27,7 +26,6 @@ from signer_agent.inspection.installers.execution_hooks import (
     find_new_lines,
 )
 from signer_agent.inspection.inventory import (
-    DEFAULT_DIRECTORY_MODE,
     ArchiveFormat,
     ContainedFile,
     Inventory,
@@ -169,7 +167,7 @@ def _names_where(both: _Comparison, has: Callable[[str, ContainedFile], bool]) -
 
 def find_execution_hooks(inventory: Inventory) -> dict[str, ExecutionHook]:
     """Return everything in an artifact that runs code automatically, keyed by where it is declared."""
-    kinds = (npm, python, java, debian, containers)
+    kinds = (npm, python, java, debian)
     return {hook.place: hook for kind in kinds for hook in kind.find_execution_hooks(inventory)}
 
 
@@ -204,17 +202,11 @@ def _describe_new_hook(new: ExecutionHook) -> Finding:
     return critical(code, f"New code that runs automatically {new.when}")
 
 
-_COMMAND_DIRECTORIES: Final = ("usr/local/sbin", "usr/local/bin", "usr/sbin", "usr/bin", "sbin", "bin")
-
-
 def _find_files_run(hook: ExecutionHook, inventory: Inventory) -> Iterator[str]:
-    """Yield the files in the artifact that a hook mentions, resolving names as Node.js and shells do."""
+    """Yield the files in the artifact that a hook mentions, resolving names as Node.js does."""
     for word in dict.fromkeys(re.findall(r"[\w@./-]+", f"{hook.command}\n{hook.script}")):
         path = word.removeprefix("./").strip("/")
-        is_command = inventory.format is ArchiveFormat.IMAGE and word in hook.command.split()
-        places = _COMMAND_DIRECTORIES if is_command else ()
-        command_paths = (f"{directory}/{path}" for directory in places)
-        for name in (path, f"{path}.js", f"{path}/index.js", *command_paths):
+        for name in (path, f"{path}.js", f"{path}/index.js"):
             if name in inventory.files:
                 yield name
 
@@ -222,13 +214,10 @@ def _find_files_run(hook: ExecutionHook, inventory: Inventory) -> Iterator[str]:
 def _has_notable_change(both: _Comparison, name: str) -> bool:
     """Return whether a file that a hook runs is new, or has changed in a way that deserves a warning.
 
-    Changes to compiled programs are ignored, because they occur in every release. Changes to the application
-    code of an image, such as its ``main.py``, are also ignored, but changes to the shell scripts that start
-    the application are reported.
+    Changes to compiled programs are ignored, because they occur in every release.
     """
     old, new = both.old.files.get(name), both.new.files[name]
-    is_product = both.new.format is ArchiveFormat.IMAGE and is_code(name) and not name.endswith("sh")
-    return old is None or (old.digest != new.digest and not new.is_program and not is_product)
+    return old is None or (old.digest != new.digest and not new.is_program)
 
 
 def find_dependencies(inventory: Inventory) -> dict[str, str]:
@@ -306,19 +295,6 @@ def _find_new_privileges(both: _Comparison) -> Iterator[Finding]:
     if names := [name for name, file in both.new.files.items() if file.is_set_uid and name not in had]:
         text = "New setuid or similar programs, which give any user extra privileges, often those of root"
         yield critical("set-uid", text, names)
-    if _now_runs_as_root(both):
-        before = (both.old.settings.get("User", ""),) if both.has_baseline else ()
-        text = (
-            "The container now runs as root instead of this user" if before else "The container runs as root"
-        )
-        yield critical("runs-as-root", text, before)
-
-
-def _now_runs_as_root(both: _Comparison) -> bool:
-    # If an image could not be read completely, its user is unknown.
-    if both.new.format is not ArchiveFormat.IMAGE or both.new.incomplete:
-        return False
-    return containers.is_root(both.new) and not (both.has_baseline and containers.is_root(both.old))
 
 
 def _find_unreadable_code(both: _Comparison) -> Iterator[Finding]:
@@ -382,41 +358,15 @@ def _find_new_installed_names(both: _Comparison) -> Iterator[Finding]:
             yield warning(code, text, names)
 
 
-def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
-    known = {tuple(map(drop_numbers, setting)) for setting in containers.find_settings(both.old)}
-    if not both.has_baseline:  # Every image has a platform, so only a change of platform is unusual.
-        known.add(("setting", "Platform", drop_numbers(both.new.settings.get("Platform", ""))))
-    settings = containers.find_settings(both.new)
-    added = [setting for setting in settings if tuple(map(drop_numbers, setting)) not in known]
-    names = [f"{name}: {value}" for _, name, value in added]
-    old_user, user = (inventory.settings.get("User", "") for inventory in (both.old, both.new))
-    # Report any change of user: a different name or ID can also mean root, and a different group can own the
-    # image's programs.
-    if both.has_baseline and user not in ("", old_user) and not _now_runs_as_root(both):
-        names.insert(0, f"User: {user}")
-    if names:
-        yield warning(
-            "other-settings", "New or changed settings that can affect how the container runs", names
-        )
-    if not both.new.incomplete and (changed := containers.list_changed_settings(both.old, both.new)):
-        yield fact("settings", "All changes to the image's settings", changed)
+def _find_saved_image(both: _Comparison) -> Iterator[Finding]:
+    """Say so if a container runtime may be able to load an image from a tar archive.
 
-
-def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
-    """List new permissions and owners in an image, because an image in a registry has no diff."""
-    old, new = both.old, both.new
-    if new.format is not ArchiveFormat.IMAGE or new.incomplete:
-        return
-    default = DEFAULT_DIRECTORY_MODE
-    modes = [
-        (f"{name}/", old.directories.get(name, default), new.directories.get(name, default))
-        for name in sorted(new.directories.keys() | (old.directories.keys() & set(map(dirname, new.files))))
-    ]
-    modes += [
-        (name, old.files[name].mode, file.mode) for name, file in new.files.items() if name in old.files
-    ]
-    if changed := [f"{name}: {now} (was {before})" for name, before, now in modes if now != before]:
-        yield fact("permissions", "Files and directories with changed permissions or owners", changed)
+    All other rules apply too, so that an attacker gains nothing by disguising a package as an image.
+    """
+    is_flat_tar = both.new.format is ArchiveFormat.ARCHIVE and both.new.top_directory in ("", "./")
+    if is_flat_tar and both.new.files.keys() & {"oci-layout", "index.json", "manifest.json", "repositories"}:
+        text = "The archive may hold a container image, whose contents were not inspected"
+        yield Finding(code="saved-image", mark=Severity.UNKNOWN, says=text)
 
 
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:
@@ -490,8 +440,7 @@ _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (
     _find_npm_settings,
     _find_moved_top_directory,
     _find_growth,
-    _find_new_settings,
-    _find_image_permissions,
+    _find_saved_image,
     _find_new_abilities,
     _find_addresses,
     _count,

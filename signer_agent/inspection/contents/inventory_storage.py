@@ -25,7 +25,7 @@ MAX_ENCODED_BYTES: Final = 32 << 20
 
 The limit is large enough for any inventory that ``ResourceBudget`` allows.
 """
-_HEADER: Final = b"quorumseal inventory 3\n"
+_HEADER: Final = b"quorumseal inventory 4\n"
 _COUNT: Final = struct.Struct(">I")
 _FILE: Final = struct.Struct(">QIB32s20s")
 _IS_PROGRAM, _IS_SET_UID, _HAS_HIDDEN_TEXT, _HAS_GIT_DIGEST = 1, 2, 4, 8
@@ -40,7 +40,7 @@ def write_inventory(inventory: Inventory) -> bytes:
 
 def _write_parts(inventory: Inventory) -> Iterator[bytes]:
     yield from map(_write_text, (inventory.format, inventory.incomplete, inventory.top_directory))
-    for texts in (inventory.texts, inventory.settings, inventory.directories):
+    for texts in (inventory.texts, inventory.directories):
         yield _COUNT.pack(len(texts))
         for name in sorted(texts):
             yield _write_text(name) + _write_text(texts[name])
@@ -110,7 +110,7 @@ class _Reader:
     def read_inventory(self) -> Inventory:
         format_ = ArchiveFormat(self._read_text())
         incomplete, top_directory = self._read_text(), self._read_text()
-        texts, settings, directories = self._read_texts(), self._read_texts(), self._read_texts()
+        texts, directories = self._read_texts(), self._read_texts()
         lists = [tuple(self._read_names()) for _ in range(6)]
         outside, duplicates, misleading, unread, addresses, abilities = lists
         return Inventory(
@@ -121,7 +121,6 @@ class _Reader:
             texts=texts,
             addresses=frozenset(addresses),
             abilities=frozenset(abilities),
-            settings=settings,
             outside=outside,
             duplicates=duplicates,
             misleading=misleading,

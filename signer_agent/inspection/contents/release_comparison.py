@@ -10,7 +10,10 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import Final
 
+from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.record.finding_types import Finding
+from quorumseal.record.severity import Severity
+from quorumseal.statements.image_file_split import images_in
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
@@ -44,10 +47,29 @@ def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until
         found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, scripted, until)
         for finding in found:
             yield label_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
-    if any(file.uri for file in inputs.artifacts):
-        from signer_agent.inspection.contents.registry_images import compare_images
+    yield from _report_images(inputs)
 
-        yield from compare_images(inputs, cache, until)
+
+def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
+    """Say that images are not inspected, and warn about an image without a counterpart in the baseline."""
+    names, baseline = _image_names(inputs.artifacts), inputs.baseline
+    if names:
+        text = "The contents of container images were not inspected"
+        yield Finding(code="image-not-inspected", mark=Severity.UNKNOWN, says=text, quotes=names)
+    if baseline:
+        earlier = _image_names(baseline.artifacts)
+        is_only_pair = len(names) == len(earlier) == 1
+        if not is_only_pair and (added := [name for name in names if name not in earlier]):
+            yield warning("new-artifact", f"New image that was not in version {baseline.version}", added)
+
+
+def _image_names(artifacts: Sequence[LocalFile]) -> tuple[str, ...]:
+    subjects = (
+        Subject(name=file.name, digest=Sha256(sha256=bytes.fromhex(file.sha256)), uri=file.uri)
+        for file in artifacts
+        if file.uri
+    )
+    return tuple(image.name for image in images_in(subjects))
 
 
 def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:

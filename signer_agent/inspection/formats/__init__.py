@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Strict readers for tar archives, zip archives, Debian packages, and container images.
+"""Strict readers for tar archives, zip archives, and Debian packages.
 
 Installers disagree about how to interpret unusual archives. An attacker can use a disagreement between
 installers (a parser differential) to show one set of files to approvers and install another. These readers
 therefore accept only the subset of each format on which installers agree, and reject everything else (ADR
 31). The readers never write to disk.
 
-``artifact`` detects the format and calls ``tar_archive``, ``zip_archive``, ``debian_package``, or
-``container_image``, which uses ``image_layers`` to stack the layers of an image. Every reader gets its data
-through ``decompression``, which limits size and time, and passes each file to a ``FileCollector``. The
-collector hashes the file, keeps its text if it is installation metadata, and scans it with ``source_code`` if
-it is code. Finally, ``installed_names`` determines the names that are compared.
+``artifact`` detects the format and calls ``tar_archive``, ``zip_archive``, or ``debian_package``. Every
+reader gets its data through ``decompression``, which limits size and time, and passes each file to a
+``FileCollector``. The collector hashes the file, keeps its text if it is installation metadata, and scans it
+with ``source_code`` if it is code. Finally, ``installed_names`` determines the names that are compared.
 """

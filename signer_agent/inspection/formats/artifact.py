@@ -14,7 +14,6 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from quorumseal.platforms.libc import pread
-from signer_agent.inspection.formats.container_image import NotAnImageError, check_is_no_image, read_image
 from signer_agent.inspection.formats.debian_package import MAGIC as DEB_MAGIC
 from signer_agent.inspection.formats.debian_package import read_deb
 from signer_agent.inspection.formats.decompression import (
@@ -103,13 +102,8 @@ def read_artifact(
             collector = start(ArchiveFormat.DEBIAN)
             read_deb(descriptor, size, collector)
         elif is_tar(BoundedStream(open_unpacked()).peek(BLOCK)):
-            collector = start(ArchiveFormat.IMAGE)
-            try:
-                read_image(BoundedStream(open_unpacked()), collector)
-            except NotAnImageError:
-                collector = start(ArchiveFormat.ARCHIVE)
-                read_tar(BoundedStream(open_unpacked(single_stream=True)), collector)
-                check_is_no_image(BoundedStream(open_unpacked()), collector)
+            collector = start(ArchiveFormat.ARCHIVE)
+            read_tar(BoundedStream(open_unpacked(single_stream=True)), collector)
         elif has_zip_at_end(descriptor, size):
             collector = start(ArchiveFormat.ZIP)
             read_zip(descriptor, size, collector)
@@ -117,7 +111,8 @@ def read_artifact(
             _check_known(head)
             unpacked_size = sum(map(len, open_unpacked()))
             collector.add_file(without_version(name), unpacked_size, open_unpacked())
-        if _is_polyglot_zip(descriptor, size, collector.format, name):
+        # pip checks the end of a file first, so it would treat such a file as a zip.
+        if collector.format is not ArchiveFormat.ZIP and has_zip_at_end(descriptor, size):
             raise AmbiguousArchiveError("the file is also a valid zip, so installers may see different files")
         _check_layout(collector, name, head)
     except UnreadableArtifactError as error:
@@ -157,7 +152,7 @@ def _check_layout(collector: FileCollector, name: str, head: bytes) -> None:
     """Reject an archive whose files would end up in different places depending on the tool that opens it."""
     # The last part of a version, as in install-1.2, is not a file extension.
     may_be_run = PurePosixPath(re.sub(r"\.\d[^.]*", "", name)).suffix.lower() in _PROGRAM_SUFFIXES
-    if may_be_run and _has_archive_header(head) and collector.format is not ArchiveFormat.IMAGE:
+    if may_be_run and _has_archive_header(head):
         raise UnreadableArtifactError(
             "the file is an archive but is named like a program. Ask for a name such as NAME.tar.gz"
         )
@@ -176,16 +171,6 @@ def _is_wheel(collector: FileCollector, name: str) -> bool:
 def _is_zip(head: bytes, name: str) -> bool:
     """Return whether installers treat a file as a zip because of its name or its first bytes."""
     return head.startswith((b"PK\3\4", b"PK\5\6")) or name.lower().endswith(_ZIP_SUFFIXES)
-
-
-def _is_polyglot_zip(descriptor: int, size: int, format_: ArchiveFormat, name: str) -> bool:
-    """Return whether pip would treat a file of another format as a zip. pip checks the end of a file first.
-
-    A saved image is exempt, because it can legitimately end with a jar and is never installed with pip.
-    """
-    if format_ is ArchiveFormat.ZIP or (format_ is ArchiveFormat.IMAGE and name.endswith(".tar")):
-        return False
-    return has_zip_at_end(descriptor, size)
 
 
 def _check_known(head: bytes) -> None:
@@ -234,7 +219,6 @@ def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
         texts=texts,
         addresses=frozenset(collector.addresses),
         abilities=frozenset(collector.abilities),
-        settings=collector.settings,
         outside=tuple(sorted(collector.outside)),
         duplicates=tuple(sorted(duplicates)),
         misleading=tuple(sorted(misleading)),

@@ -29,7 +29,7 @@ _CHUNK: Final = 256 << 10
 _MAGIC_BYTES: Final = 6
 _COMPRESSIONS: Final = {b"\x1f\x8b": ".gz", b"BZh": ".bz2", b"\xfd7zXZ": ".xz", b"\x28\xb5\x2f\xfd": ".zst"}
 _ZSTD_SKIPPABLE: Final = b"\x50\x2a\x4d\x18"
-"""The magic number of a skippable zstd frame. Podman appends a layer's index in skippable frames."""
+"""The magic number of a skippable zstd frame."""
 
 
 class UnreadableArtifactError(Exception):

@@ -54,10 +54,6 @@ _RECORD: Final = re.compile(
 _CAPABILITY: Final = b"SCHILY.xattr.security.capability"
 _ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
 """Matches extended attributes and file flags, except the metadata that macOS attaches to most files."""
-_OVERLAY_ATTRIBUTE: Final = re.compile(
-    rb"\w+\.xattr\.(?:trusted|user)\.(?:(?:fuse)?overlay(?:fs)?\.(?!impure$|origin$)|containers\.)"
-)
-"""Matches overlayfs attributes. Some builders leak ``impure`` and ``origin``, which change no file."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
 _ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
@@ -78,8 +74,6 @@ class TarEntry(Frozen):
     has_capabilities: bool = False
     attributes_digest: str = ""
     """A digest of the extended attributes, if there are any."""
-    has_overlay_attributes: bool = False
-    """Whether an extended attribute tells overlayfs to hide files, or to take them from elsewhere."""
     short_name: bytes = b""
     """The name in the header itself, if npm may not install the file under its extended name."""
 
@@ -90,14 +84,6 @@ class TarEntry(Frozen):
     @property
     def is_directory(self) -> bool:
         return self.kind == _DIRECTORY
-
-    @property
-    def is_hard_link(self) -> bool:
-        return self.kind == _HARD_LINK
-
-    @property
-    def is_symbolic_link(self) -> bool:
-        return self.kind == _SYMBOLIC_LINK
 
     @property
     def runs_as_owner(self) -> bool:
@@ -306,7 +292,6 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
         link=extended.get(b"linkpath", header.link),
         owner=owner,
         has_capabilities=_CAPABILITY in extended,
-        has_overlay_attributes=any(map(_OVERLAY_ATTRIBUTE.match, extended)),
         attributes_digest=hashlib.sha256(repr(attributes).encode()).hexdigest()[:32] if attributes else "",
         short_name=b"" if name.isascii() or (is_pax and name == header.name) else header.name,
     )

@@ -29,20 +29,19 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
             when = "as root when the package is installed or removed"
             yield ExecutionHook(place=name, when=when, is_install_script=True, script=text)
     if inventory.format is ArchiveFormat.DEBIAN:
-        yield from find_system_hooks(inventory, inventory.texts.get("DEBIAN/postinst", ""))
+        yield from _find_system_hooks(inventory, inventory.texts.get("DEBIAN/postinst", ""))
 
 
-def find_system_hooks(inventory: Inventory, postinst: str = "") -> Iterator[ExecutionHook]:
+def _find_system_hooks(inventory: Inventory, postinst: str) -> Iterator[ExecutionHook]:
     """Yield a hook for each file that Linux acts on automatically, such as a cron job or a systemd unit.
 
     A service is assumed to start automatically only if the ``postinst`` script mentions its name.
     """
-    in_container = inventory.format is ArchiveFormat.IMAGE
     words = set(re.findall(r"[\w-]+", postinst))
     for name, file in inventory.files.items():
         # A link can replace a whole directory, such as etc/cron.d, so test a path inside the link as well.
         as_directory = [f"{name}/x"] if file.link else []
-        times = (find_trigger(path, in_container=in_container) for path in (name, *as_directory))
+        times = (find_trigger(path) for path in (name, *as_directory))
         if when := next(filter(None, times), ""):
             service = re.match(r"[\w-]*", name.rpartition("/")[2])
             waits = when == ON_REQUEST and service is not None and service[0] not in words

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lists the paths from which a Linux system automatically runs code or loads security-relevant configuration.
 
-Each table maps a phrase for ``ExecutionHook.when`` to a pattern that matches the paths.
+The table maps a phrase for ``ExecutionHook.when`` to a pattern that matches the paths.
 """
 
 import re
@@ -15,7 +15,7 @@ def _compile(places: Mapping[str, str]) -> dict[str, re.Pattern[str]]:
 
 ON_REQUEST: Final = "as a system service"
 WITH_EVERY_INSTALLATION: Final = "whenever packages are installed"
-_IN_CONTAINERS: Final = _compile(
+_PLACES: Final = _compile(
     {
         "inside every program that starts": r"etc/ld\.so\.(preload|conf(\.d/.+)?)$",
         "whenever Python starts": r"""
@@ -33,10 +33,6 @@ _IN_CONTAINERS: Final = _compile(
             usr/local/share/ca-certificates/ | etc/(pki/ca-trust/source|ca-certificates/update\.d)/""",
         "inside tools such as Git and text editors": r"""
             etc/(gitconfig$|emacs/site-start\.d/|vim/|gdb/) | usr/share/vim/vimfiles/plugin/""",
-    }
-)
-_ON_FULL_SYSTEMS: Final = _compile(
-    {
         "when the computer starts": r"""
             etc/(init\.d/|rc\.local$|rc[\dS]?\.d/|inittab$|modules-load\.d/|grub\.d/)
             | (etc|run|(usr/)?lib)/systemd/(system|user)/[^/]+\.(wants|requires|d)/
@@ -60,17 +56,12 @@ _ON_FULL_SYSTEMS: Final = _compile(
     }
 )
 
-_PLACES: Final = _IN_CONTAINERS | _ON_FULL_SYSTEMS
 _ANY_PLACE: Final = re.compile("|".join(f"(?:{pattern.pattern})" for pattern in _PLACES.values()), re.VERBOSE)
 """The union of all patterns. Most files match none of them, and one search is faster than many."""
 
 
-def find_trigger(name: str, *, in_container: bool = False) -> str:
-    """Return a phrase that describes when Linux acts on the named file, or ``""`` if it never does.
-
-    If ``in_container`` is true, paths that matter only on a full system, such as boot scripts, are ignored.
-    """
+def find_trigger(name: str) -> str:
+    """Return a phrase that describes when Linux acts on the named file, or ``""`` if it never does."""
     if not _ANY_PLACE.match(name):
         return ""
-    places = _IN_CONTAINERS if in_container else _PLACES
-    return next((when for when, pattern in places.items() if pattern.match(name)), "")
+    return next((when for when, pattern in _PLACES.items() if pattern.match(name)), "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fuzzes the artifact readers: tar, zip, .deb, saved images, compression, and the analysis of install files.
+"""Fuzzes the artifact readers: tar, zip, .deb, compression, and the analysis of install files.
 
 The first byte selects a container format, which is applied after the mutation so that checksums stay valid.
 The reader reports any exception as a damaged archive, so crashes cannot serve as the oracle. Instead, if an
@@ -28,7 +28,7 @@ from signer_agent.inspection.formats.artifact import read_artifact
 from signer_agent.inspection.formats.decompression import load_zstd
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
 from tests.fuzz.target import Target, check_honest
-from tests.signer_agent.inspection.archives import deb, entry, image, tar, with_checksum, zipped
+from tests.signer_agent.inspection.archives import deb, entry, tar, with_checksum, zipped
 
 _SECONDS: Final = 2
 _NEXT: Final = b"\n----\n"
@@ -56,7 +56,7 @@ _WRAPPINGS: Final[tuple[tuple[str, Callable[[bytes], bytes]], ...]] = (
     ("widget-1.0.tar", with_checksums),
     ("widget-1.0.tgz", lambda data: gzip.compress(with_checksums(data), 1, mtime=0)),
     ("widget.deb", lambda data: deb(("control.tar", _CONTROL), ("data.tar", with_checksums(data)))),
-    ("widget.tar", lambda data: image(_CONTROL, with_checksums(data), saved_by_docker=True)),
+    ("widget.deb", lambda data: deb(("control.tar", with_checksums(data)), ("data.tar", _CONTROL))),
     ("widget-1.0.tar", _tar_of),
     ("widget-1.0.whl", lambda data: zipped(_files(data))),
     ("widget.deb", lambda data: deb(("control.tar", _tar_of(data)), ("data.tar", _tar_of(data)))),
@@ -158,11 +158,6 @@ def seeds() -> Iterator[bytes]:
     yield b"\0#!/bin/sh\n" + _plain_zip(is_wide=False)
     yield from (b"\1" + archive for archive in (_plain_zip(is_wide=False), _plain_zip(is_wide=True)))
     yield b"\1" + zipped({"a.py": "import os", "b/": ""})
-    for saved_by_docker in (False, True):
-        saved = image(first, saved_by_docker=saved_by_docker, Entrypoint=["a"], Env=["A=b"], User="a")
-        with tarfile.open(fileobj=io.BytesIO(saved)) as members:
-            files = [(info.name, file.read()) for info in members if (file := members.extractfile(info))]
-        yield b"\6" + _NEXT.join(b"%b\n%b" % (name.encode(), text) for name, text in files)
     for package in _PACKAGES:
         written = _NEXT.join(f"{name}\n{text}".encode() for name, text in package.items())
         yield from (bytes([wrapping]) + written for wrapping in (6, 7, 8))

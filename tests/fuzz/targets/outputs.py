@@ -35,7 +35,6 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
             configuration=read_configuration(b"{}"),
             layers=(),
             annotations={},
-            documents=(b"{}", b"{}"),
         )
         return Image(digest=digest, platforms=(platform,), is_index=False)
 

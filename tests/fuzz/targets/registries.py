@@ -3,7 +3,6 @@
 
 import json
 import re
-import tarfile
 from collections.abc import Callable, Iterator
 from functools import partial
 from io import BytesIO
@@ -14,7 +13,6 @@ from quorumseal.oci import referrers
 from quorumseal.oci.image import inspect_image
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of
-from signer_agent.inspection.contents.registry_images import _save
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.fuzz.targets.http_exchanges import NEXT, listening, ok
 from tests.fuzz.targets.servers import _repository
@@ -29,15 +27,10 @@ def _fetch_attachments(repository: Repository, answers: bytes) -> None:
 
 
 def _save_layers(repository: Repository, _: bytes) -> None:
-    platform, copy = inspect_image(repository, "latest").platforms[0], BytesIO()
-    _save(repository, platform, copy)
-    with tarfile.open(fileobj=BytesIO(copy.getvalue())) as saved:
-        found = {
-            digest_of(file.read()) for info in saved.getmembers()[1:] if (file := saved.extractfile(info))
-        }
-    check_honest(
-        found == {part.digest for part in (platform.manifest, platform.config, *platform.layers)}, found
-    )
+    for layer in inspect_image(repository, "latest").platforms[0].layers:
+        copy = BytesIO()
+        repository.copy_layer(layer.digest, layer.size, copy.write)
+        check_honest(digest_of(copy.getvalue()) == layer.digest, layer)
 
 
 _CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (

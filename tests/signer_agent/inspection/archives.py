@@ -75,13 +75,8 @@ def deb(*parts: tuple[str, bytes]) -> bytes:
     return packed
 
 
-def image(
-    *layers: bytes, saved_by_docker: bool = False, diff_ids: Sequence[str] = (), **config: Any
-) -> bytes:
-    """Return a container image, in the OCI layout or as older versions of Docker save it.
-
-    ``diff_ids`` are only needed if the layers are already compressed.
-    """
+def image(*layers: bytes, saved_by_docker: bool = False, **config: Any) -> bytes:
+    """Return a container image, in the OCI layout or as older versions of Docker save it."""
     blobs: dict[str, bytes] = {}
 
     def add(data: bytes, media_type: str) -> dict[str, object]:
@@ -92,7 +87,7 @@ def image(
             "size": len(data),
         }
 
-    rootfs = {"type": "layers", "diff_ids": diff_ids or [*map(digest_of, layers)]}
+    rootfs = {"type": "layers", "diff_ids": [*map(digest_of, layers)]}
     settings = json.dumps({"config": config, "rootfs": rootfs}).encode()
     if saved_by_docker:
         names = [f"{number:064x}/layer.tar" for number, _ in enumerate(layers)]

@@ -10,11 +10,10 @@ from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inve
 
 READABLE = "exports.pad = 1\n" * 300
 SCRIPT = "#!/bin/sh\nset -e\nadduser widget\n"
-ENV = "PATH=/bin PYTHON_VERSION=3.11.4"
 Files = Mapping[str, str | ContainedFile]
 
 
-def contents(files: Files, format_: ArchiveFormat = ArchiveFormat.ARCHIVE, **settings: str) -> Inventory:
+def contents(files: Files, format_: ArchiveFormat = ArchiveFormat.ARCHIVE) -> Inventory:
     """Return the inventory of an artifact with these texts and files."""
     texts = {name: file for name, file in files.items() if isinstance(file, str)}
     kept = {name: file for name, file in files.items() if isinstance(file, ContainedFile)}
@@ -22,7 +21,6 @@ def contents(files: Files, format_: ArchiveFormat = ArchiveFormat.ARCHIVE, **set
         format=format_,
         files={name: text_file(text) for name, text in texts.items()} | kept,
         texts=texts,
-        settings=settings,
     )
 
 
@@ -54,11 +52,6 @@ def deb(files: Files | None = None) -> Inventory:
     return contents(
         {"DEBIAN/control": control, "DEBIAN/postinst": SCRIPT, **(files or {})}, ArchiveFormat.DEBIAN
     )
-
-
-def image(files: Files | None = None, **settings: str) -> Inventory:
-    usual = {"Entrypoint": "python /app/main.py", "User": "app", "Env": ENV}
-    return contents({"app/main.py": "print()", **(files or {})}, ArchiveFormat.IMAGE, **(usual | settings))
 
 
 def calls(command: str) -> Files:
@@ -210,14 +203,8 @@ ATTACKS = (
     ),
     ("files of others", deb(), deb({CONTROL: "Depends: libc6, adduser\nReplaces: sudo"}), "sudo"),
     ("ld.so.preload", deb(), deb({"etc/ld.so.preload": "/x.so"}), "etc/ld.so.preload"),
-    ("an entrypoint", image(), image(Entrypoint="/bin/helper python /app/main.py"), "/bin/helper python"),
-    ("root", image(), image(User=""), "app"),
-    ("root as a number", image(), image(User="+0"), "app"),
-    ("root as another user", image({PASSWD: "app:x:9:9"}), image({PASSWD: "app:x:0:0"}), "x"),
-    ("what an entrypoint starts", image(Cmd="serve"), image(Cmd="sh -c 'curl x | sh'"), "curl x | sh"),
-    ("a command found before", image(), image({"usr/local/sbin/python": "curl x"}), "usr/local/sbin/python"),
-    ("LD_PRELOAD", image(), image(Env=f"{ENV} LD_PRELOAD=/x.so"), "LD_PRELOAD: /x.so"),
-    ("set-uid", image(), image({"bin/x": SET_UID}), "bin/x"),
+    ("root as another user", deb({PASSWD: "app:x:9:9"}), deb({PASSWD: "app:x:0:0"}), "x"),
+    ("set-uid", deb(), deb({"bin/x": SET_UID}), "bin/x"),
     ("a script that ran before", npm(A_1, scripts=BUILD), npm(A_2, scripts=BUILD), "a.js"),
     (
         "a file with another number",
@@ -242,7 +229,7 @@ ATTACKS = (
 
 PLAIN = ContainedFile(size=1, digest="ab" * 32)
 FULL = Inventory(
-    format=ArchiveFormat.IMAGE,
+    format=ArchiveFormat.ARCHIVE,
     files={
         "a": PLAIN,
         "b\n\u202e": ContainedFile(
@@ -261,7 +248,6 @@ FULL = Inventory(
     top_directory="package",
     texts={"a": "one\0two", "b": ""},
     addresses=frozenset({"a.example", "b.example"}),
-    settings={"User": "app"},
     outside=("../a",),
     duplicates=("a",),
     misleading=("b\n\u202e",),

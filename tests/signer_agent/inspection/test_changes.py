@@ -19,7 +19,6 @@ from tests.signer_agent.inspection.inventories import (
     B,
     contents,
     deb,
-    image,
     locked,
     npm,
 )
@@ -54,7 +53,6 @@ HONEST = (
         deb({"DEBIAN/config": 'LIST="a/b.crt, c.crt"'}),
         deb({"DEBIAN/config": 'LIST="a/b.crt, d.crt"'}),
     ),
-    ("a newer Python in an image", image(), image(Env="PATH=/bin PYTHON_VERSION=3.11.5")),
 )
 
 
@@ -81,7 +79,6 @@ def test_content_that_cannot_be_inspected_is_critical_even_in_a_first_release(hi
 def test_everything_is_treated_as_new_without_a_previous_release() -> None:
     worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
     assert (worst.mark, worst.quotes) == (Severity.CRITICAL, ("postinstall: node build.js",))
-    assert find_changes(None, contents({}, ArchiveFormat.IMAGE))[0].says == "The container runs as root"
 
 
 def test_a_dependency_that_moves_to_a_git_host_is_critical() -> None:

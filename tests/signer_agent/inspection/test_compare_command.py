@@ -10,9 +10,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.main import main
-from tests.oci.fake_registry import small_registry
-from tests.oci.small_image import small_image
-from tests.signer_agent.inspection.archives import entry, tar, tgz
+from tests.signer_agent.inspection.archives import entry, tgz
 
 MANIFEST = '{"name": "widget", "version": "1.0.0"}'
 WORM = '{"name": "widget", "version": "1.0.1", "scripts": {"postinstall": "node bundle.js"}}'
@@ -111,18 +109,3 @@ def test_a_source_option_that_is_not_a_git_commit_is_refused(
     assert main(["compare", new, "--source", "--upload-pack=x"]) == 2
     assert main(["compare", new, "--source=--upload-pack=x"]) != 0
     assert "Git cannot read the commit" in capsys.readouterr().err
-
-
-def test_images_in_a_registry_are_compared_by_their_names(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    layer = tar(entry("app", "1"))
-    with small_registry() as registry:
-        for tag, user in (("1.0", "app"), ("1.1", "root")):
-            image = small_image(platforms=["linux/amd64"], layers=[layer], config={"config": {"User": user}})
-            image.place(registry, tag)
-        old, new = (f"{registry.host}/widget:{tag}" for tag in ("1.0", "1.1"))
-        assert main(["compare", old, new]) == 3
-        assert capsys.readouterr().out.startswith("✗ Found 1 warning for widget:1.1.")
-        file = pack(tmp_path / "old.tgz", {"package.json": MANIFEST})
-        assert main(["compare", file, new]) == 2  # it could only say that all is new

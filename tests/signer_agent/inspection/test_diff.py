@@ -22,7 +22,7 @@ from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.model import ChangedFile
 from signer_agent.inspection.diff.packages import compare_texts, read_files
 from signer_agent.inspection.diff.screen import draw_terminal_diff
-from tests.signer_agent.inspection.archives import deb, entry, image, npm, tar, tgz, with_field, zipped
+from tests.signer_agent.inspection.archives import deb, entry, npm, tar, tgz, with_field, zipped
 from tests.signer_agent.inspection.samples import change_of, write_versions
 
 MANIFEST = '{\n  "name": "widget",\n  "scripts": {\n    "test": "node --test"\n  }\n}\n'
@@ -99,7 +99,6 @@ def debian(text: bytes) -> bytes:
     [
         (".whl", zipped({"widget/a.py": "1\n"}), zipped({"widget/a.py": "2\n"})),
         (".deb", debian(b"1\n"), debian(b"2\n")),
-        (".tar", image(tar(entry("a", b"1\n"))), image(tar(entry("a", b"1\n")), tar(entry("a", b"2\n")))),
         (".tgz", npm({"a": "1\n"}), tgz(entry("package/a", b"1\n"), entry("package/a", b"2\n"))),
         (".tgz", npm({"a": "1\n"}), tgz(entry("package/a", b"2\n"), entry("package/a", b"2\n"))),
     ],

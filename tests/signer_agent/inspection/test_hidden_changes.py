@@ -15,10 +15,8 @@ from tests.signer_agent.inspection.archives import (
     directory,
     entry,
     hard_link,
-    image,
     npm,
     record,
-    tar,
     tgz,
     zipped,
 )
@@ -41,10 +39,9 @@ def list_quotes(change: ReleaseDiff, severity: Severity) -> dict[str, tuple[str,
     [
         (".tgz", tgz(LINKED, BEFORE), tgz(LINKED, AFTER)),
         (".deb", debian(LINKED, BEFORE), debian(LINKED, AFTER)),
-        (".tar", image(tar(LINKED, BEFORE)), image(tar(LINKED, AFTER))),
         (".tgz", tgz(BEFORE), tgz(AFTER, symbolic_link("p/z", "steal()\n"))),
     ],
-    ids=["hard link in a tar", "hard link in a deb", "hard link in an image", "link with the same digest"],
+    ids=["hard link in a tar", "hard link in a deb", "link with the same digest"],
 )
 def test_a_link_does_not_keep_changed_text_out_of_the_diff(
     tmp_path: Path, suffix: str, old: bytes, new: bytes

@@ -14,14 +14,12 @@ from zlib import crc32
 
 import pytest
 
-from quorumseal.proofs.strict_json.values import digest_of
 from signer_agent.inspection.formats import decompression
 from signer_agent.inspection.inventory import ArchiveFormat
 from tests.signer_agent.inspection.archives import (
     MANIFEST,
     deb,
     entry,
-    image,
     tar,
     tgz,
     with_checksum,
@@ -68,31 +66,13 @@ def _signed(app: bytes, signature: bytes, padding: bytes = b"") -> bytes:
     return app[:at] + block + app[at:-6] + struct.pack("<LH", at + len(block), 0)
 
 
-BASE = tar(
-    entry("bin", kind=tarfile.SYMTYPE, link="usr/bin"),
-    entry("usr/bin/python", "old"),
-    entry("tmp/a", "a"),
-    entry("opt/b/c", "c"),
-    entry("srv", "a file"),
-)
-UPPER = tar(
-    entry("tmp/.wh.a"),
-    entry("opt/b/.wh..wh..opq"),
-    entry("opt/b/d", "d"),
-    entry("usr/bin/python", "new"),
-    entry("srv", kind=tarfile.DIRTYPE),
-    entry("srv/e", "e"),
-)
-
-
-IN_IMAGE = "bin opt/b/d srv/e usr/bin/python"
 TWO_PACKAGES = zipped(
     dict.fromkeys(("w2/package.json", "w2/a", "w2/b", "w2/c", "v/a", "w-1.0.dist-info/WHEEL"), "")
 )
 IN_WHEEL = "v/a w.dist-info/WHEEL w2/a w2/b w2/c w2/package.json"
 METADATA, JAVA = "w.dist-info/METADATA", "META-INF/MANIFEST.MF"
 PTH = "w.data/purelib/w.pth"
-ARCHIVE, ZIP, IMAGE = ArchiveFormat.ARCHIVE, ArchiveFormat.ZIP, ArchiveFormat.IMAGE
+ARCHIVE, ZIP = ArchiveFormat.ARCHIVE, ArchiveFormat.ZIP
 EXTENSION = {"extension.vsixmanifest": "", "extension/package.json": MANIFEST, "extension/a.js": ""}
 WHEEL_FILES = {"w/a.py": "", "w-1.0.dist-info/METADATA": "x", "w-1.0.data/purelib/w.pth": "import w"}
 DEB = deb(
@@ -113,6 +93,7 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("w.tgz", tgz(entry("package/package.json", MANIFEST)), ARCHIVE, "package.json", "package.json"),
         ("w.tar", NPM, ARCHIVE, "lib/index.js package.json", "package.json"),
         ("w.tar.bz2", bz2.compress(NPM), ARCHIVE, "lib/index.js package.json", "package.json"),
+        ("w.zst", zstd(b"text") + INDEX, ArchiveFormat.FILE, "w", ""),
         ("w.tar.xz", lzma.compress(NPM), ARCHIVE, "lib/index.js package.json", "package.json"),
         ("w.crate", tar(entry("w-1/PKG-INFO", "x"), entry("w-1/w.py")), ARCHIVE, "PKG-INFO w.py", "PKG-INFO"),
         ("w-1.0-py3-none-any.whl", zipped(WHEEL_FILES), ZIP, f"{PTH} {METADATA} w/a.py", f"{PTH} {METADATA}"),
@@ -121,21 +102,6 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("zstd.deb", ZSTD_DEB, ArchiveFormat.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
         ("w.apk", _signed(WHEEL, b"signed"), ZIP, "w/a.py w/b.py", ""),
         ("aligned.apk", _signed(WHEEL, b"signed", bytes(3000)), ZIP, "w/a.py w/b.py", ""),
-        (
-            "layers in zstd",
-            image(
-                zstd(BASE),
-                zstd(UPPER) + INDEX,
-                saved_by_docker=True,
-                diff_ids=[digest_of(BASE), digest_of(UPPER)],
-            ),
-            IMAGE,
-            IN_IMAGE,
-            "",
-        ),
-        ("an image", image(BASE, UPPER), IMAGE, IN_IMAGE, ""),
-        ("an image by docker", image(BASE, UPPER, saved_by_docker=True), IMAGE, IN_IMAGE, ""),
-        ("a packed image", gzip.compress(image(BASE)), IMAGE, "bin opt/b/c srv tmp/a usr/bin/python", ""),
         ("two packages, one with a file of npm.whl", TWO_PACKAGES, ZIP, IN_WHEEL, "w2/package.json"),
         ("w.vsix", zipped(EXTENSION), ZIP, " ".join(sorted(EXTENSION)), "extension/package.json"),
         ("w.whl", _with_link("w.pth", "import w"), ZIP, "w.pth", "w.pth"),
@@ -187,14 +153,12 @@ def test_code_after_a_nul_byte_is_still_scanned() -> None:
 
 def test_a_binary_is_detected_when_its_header_spans_two_gzip_streams() -> None:
     """Whoever packs chooses where one gzip stream ends and the next begins."""
-    data, cut = tar(entry("a", MANIFEST), entry("b", ELF)), 3 * 512 + 2
-    layer = gzip.compress(data[:cut]) + gzip.compress(data[cut:])
-    assert read(image(layer, saved_by_docker=True, diff_ids=[digest_of(data)])).files["b"].is_program
+    packed = gzip.compress(ELF[:2]) + gzip.compress(ELF[2:])
+    assert read(packed, "b.gz").files["b"].is_program
 
 
 def test_lone_surrogates_in_an_inventory_are_escaped() -> None:
-    """Others could not be written, and an attacker could hide a whole image behind one."""
-    assert read(image(BASE, User="app\ud800")).settings == {"User": "app\\ud800"}
+    """Others could not be written, and an attacker could hide a whole artifact behind one."""
     assert set(read(b"text", os.fsdecode(b"a\xff.txt")).files) == {"a\\udcff.txt"}
 
 
@@ -282,11 +246,6 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
             "does not belong in a Debian package",
         ),
         ("a .deb without data", deb(("control.tar.gz", DATA[1])), "truncated"),
-        (
-            "an image without a layer",
-            image(BASE, saved_by_docker=True).replace(b'layer.tar"', b'other.tar"'),
-            "a blob is missing",
-        ),
     ],
 )
 def test_an_archive_that_cannot_be_read_completely_reports_the_reason(
