@@ -121,7 +121,7 @@ def run(options: Options) -> int:
         )
         packed.gaps += audit.gaps
         omitted = [violation for violation in audit.violations if violation not in packed.violations]
-        packed.gaps += [f"Not included in the pack: {violation.says}" for violation in omitted]
+        packed.gaps += [f"Not included in the pack: {violation.message}" for violation in omitted]
         if options.json:
             print_json({"done": True, "directory": directory, **summary_json(summary, packed)})
         else:

@@ -133,7 +133,7 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
             audit = AuditContext(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
         if trust and trust.post_quantum_required:
-            with explaining(organisation=trust.organisation, document="the log"):
+            with explaining(organization=trust.organization, document="the log"):
                 _, is_post_quantum = open_chain(audit.state.signed, pinned)
                 require(is_post_quantum, "release.not_post_quantum")
             audit.remarks.append("The audit does not check whether each release's proof is post-quantum.")
@@ -162,11 +162,11 @@ def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None
     reason = sync_error.reason if isinstance(sync_error, UserFacingError) else "The update was refused"
     if exit_code_of(sync_error.code) is ExitCode.USAGE:
         raise sync_error
-    says = f"Your agent could not update its copy of the log. {reason} [{sync_error.code}]"
+    message = f"Your agent could not update its copy of the log. {reason} [{sync_error.code}]"
     if sync_error.code in ("log.behind", "log.broken", "log.proof"):
-        audit.violations.append(Violation(at=audit.at, code="unreadable", says=says))
+        audit.violations.append(Violation(at=audit.at, code="unreadable", message=message))
     else:
-        audit.gaps.append(says)
+        audit.gaps.append(message)
 
 
 def _find_pinned_root(options: SourceOptions) -> str:

@@ -106,7 +106,12 @@ class PackPageWriter:
         def note(row: AuditRow) -> "AuditNote":
             release = self._pages.find_row(str(row.cells.get("release", "")))
             return self._note(
-                at=row.at, mark=row.mark, says=row.says, details=row.details, wrote=row.wrote, release=release
+                at=row.at,
+                severity=row.severity,
+                message=row.message,
+                details=row.details,
+                wrote=row.wrote,
+                release=release,
             )
 
         audit, changes = self._audit, [*map(note, summary.changes)]

@@ -25,7 +25,7 @@ class PackPages:
     def __init__(self, state: LogState, history: LogHistory) -> None:
         self._state, self._history = state, history
         self._frame = PageLayout(
-            organisation=state.root.organisation,
+            organization=state.root.organization,
             is_demo=is_demo(state.policy),
             at=state.witness_state.at,
             size=None,

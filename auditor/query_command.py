@@ -85,7 +85,7 @@ def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, 
     answer = f"{count_text(len(rows), query.noun, query.plural)} {audit.period_text}"
     exceptions = sum(row.is_exception for row in rows) if query.heading else 0
     answer += f"; {count_text(exceptions, 'exception')}" if 0 < exceptions < len(rows) else ""
-    uncertain = sum(row.mark is Severity.UNKNOWN for row in rows) if query.heading else 0
+    uncertain = sum(row.severity is Severity.UNKNOWN for row in rows) if query.heading else 0
     answer += f"; {uncertain:,} uncertain" if uncertain else ""
     screen.say(Severity.WARNING if exceptions else Severity.UNKNOWN if uncertain else Severity.FACT, answer)
     if rows:

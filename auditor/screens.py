@@ -30,7 +30,7 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
             screen.line(f"{QUERIES[name][0].heading}: {len(rows):,}")
             draw_rows(screen, rows[:MAX_ROWS_PER_QUERY])
             if hidden := rows[MAX_ROWS_PER_QUERY:]:
-                screen.say(hidden[0].mark, f"and {len(hidden):,} more:", indent=GAP)
+                screen.say(hidden[0].severity, f"and {len(hidden):,} more:", indent=GAP)
                 screen.command(GAP, source.command(f"query {name}"))
     if summary.changes:
         screen.line()
@@ -43,12 +43,12 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
 def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:
     """Print query results, marking any text that signers wrote as untrusted."""
     for row in rows:
-        screen.item(f"{day_text(row.at):>11}", row.says, mark=row.mark)
+        screen.item(f"{day_text(row.at):>11}", row.message, severity=row.severity)
         for detail in row.details:
             screen.item(" " * 13, detail)
         # Each quotation gets its own mark outside the quoted area, so it cannot imitate the next quotation.
         for text in row.wrote:
-            screen.quote(text, indent=" " * 15, mark=Severity.CLAIM, max_lines=4)
+            screen.quote(text, indent=" " * 15, severity=Severity.CLAIM, max_lines=4)
 
 
 def draw_coverage(screen: Screen, audit: AuditContext, *, at: datetime) -> None:

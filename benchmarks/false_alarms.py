@@ -46,11 +46,11 @@ def main() -> int:
     without_alarm = 0
     for pair in pairs:
         with TemporaryDirectory() as directory:
-            alarms, warnings = _compare(pair, (options.downloads or Path(directory)).resolve())
-        without_alarm += not alarms
-        summary = f"{len(alarms)} critical; warnings: {', '.join(warnings) or 'none'}"
+            critical_findings, warnings = _compare(pair, (options.downloads or Path(directory)).resolve())
+        without_alarm += not critical_findings
+        summary = f"{len(critical_findings)} critical; warnings: {', '.join(warnings) or 'none'}"
         print(f"{pair.kind:6}{pair.name:46}{summary}")
-        print("".join(f"      {alarm}\n" for alarm in alarms), end="", flush=True)
+        print("".join(f"      {alarm}\n" for alarm in critical_findings), end="", flush=True)
     print(f"{without_alarm} of {len(pairs)} pairs have no critical finding")
     return int(not pairs or without_alarm < len(pairs))
 
@@ -69,7 +69,7 @@ def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
         [
             f"{finding['message']}: {finding['details'][:3]}"
             for finding in findings
-            if finding["severity"] == "alarm"
+            if finding["severity"] == "critical"
         ],
         [finding["code"] for finding in findings if finding["severity"] == "warning"],
     )
@@ -121,7 +121,7 @@ def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool
         print(f"{attack.name}, {attack.harm}")
         for case, found in (("first release", first), ("update", update), ("no previous release", missing)):
             print(f"      {case}: {', '.join(sorted(found)) or 'NO WARNING'}", flush=True)
-        critical = {finding for finding in update if finding.startswith("alarm")}
+        critical = {finding for finding in update if finding.startswith("critical")}
         results.append(bool(first and update and missing) and critical <= missing)
     print(f"{sum(results)} of {len(results)} attacks have a warning in all three cases")
     return bool(results) and all(results)
@@ -153,7 +153,7 @@ def _review(team: ProcessOrg, name: str, release: str) -> set[str]:
 
 
 def _warnings_in(findings: Sequence[Any]) -> list[Any]:
-    return [finding for finding in findings if finding["severity"] in ("alarm", "warning")]
+    return [finding for finding in findings if finding["severity"] in ("critical", "warning")]
 
 
 if __name__ == "__main__":

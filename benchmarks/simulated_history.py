@@ -59,7 +59,9 @@ NEWCOMER: Final = "nina"
 MIN_PEOPLE: Final = 12
 DAYS_PER_YEAR: Final = 366
 _ROOT_MEMBERS: Final = 7
-_FINDINGS: Final = write_findings([Finding(code="files", mark=Severity.PROVED, says="The files match")])
+_FINDINGS: Final = write_findings(
+    [Finding(code="files", severity=Severity.PROVED, message="The files match")]
+)
 
 Signed: TypeAlias = tuple[Envelope, list[Attachment]]
 Step: TypeAlias = tuple[datetime, Callable[[Batch], None]]
@@ -143,7 +145,7 @@ def sign_ceremony(
             request=sent_request.digest,
             roles=names(role),
             checks=frozenset(),
-            notes=DecisionNotes(findings=findings.digest, organisation="acme", product=product).to_json(),
+            notes=DecisionNotes(findings=findings.digest, organization="acme", product=product).to_json(),
         )
         payload = write_payload(approval, sent_request.approval_subjects)
         signed.append((sign_payload(payload, secret(signing_label(name))), [findings]))

@@ -167,7 +167,7 @@ class GeneratedOrg:
             (certificate := home.directory / "coordinator.pem").write_bytes(self.certificate)
             settings = AgentSettings(
                 name=name,
-                organisation="acme",
+                organization="acme",
                 coordinator=self.team.address,
                 certificate=certificate,
                 key=str(write_key(home.directory / "signing.key", signing_label(name))),
@@ -175,7 +175,7 @@ class GeneratedOrg:
             )
             home.write_settings(settings)
             trust = TrustFile(
-                organisation="acme",
+                organization="acme",
                 root=roots[-1 if name == NEWCOMER else 0],
                 status_required=False,
                 max_signed_age=7 * DAY,

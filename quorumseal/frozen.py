@@ -9,7 +9,7 @@ use msgspec's decoders, because signed documents need the stricter parser in ``p
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from functools import cache
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, TypeAlias, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, dataclass_transform
 
 from msgspec import Struct
 from msgspec import field as field
@@ -42,9 +42,6 @@ class Frozen(Struct, frozen=True):
     To cache a value that is derived from the fields, use ``functools.cached_property`` and declare the class
     with ``dict=True``.
     """
-
-    OUTPUT_NAMES: ClassVar[Mapping[str, str]] = {}
-    """The names that ``plain()`` gives to attributes whose own names are fixed by a signed format."""
 
     def __rich_repr__(self) -> list[tuple[str, Any]]:
         """Return the fields that pretty printers may show. The inherited method would reveal secrets."""
@@ -116,4 +113,4 @@ def plain(value: object) -> Plain:
 def fields(value: Frozen, *names: str) -> dict[str, Plain]:
     """Convert the named attributes of an object with ``plain()``. The default is all its visible fields."""
     names = names or visible_field_names(type(value))
-    return {value.OUTPUT_NAMES.get(name, name): plain(getattr(value, name)) for name in names}
+    return {name: plain(getattr(value, name)) for name in names}

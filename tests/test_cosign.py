@@ -65,7 +65,9 @@ class Cosign:
         self._directory, self._by = directory, by
         (directory / "bundle.json").write_bytes(sigstore_bundle(envelope, secret(by).public))
 
-    def says(self, expected: str, predicate_type: str | None, content: bytes = GOOD, key: str = "") -> None:
+    def assert_result(
+        self, expected: str, predicate_type: str | None, content: bytes = GOOD, key: str = ""
+    ) -> None:
         """Verify as an attestation of that type, or without one as a plain signature."""
         (self._directory / "artifact").write_bytes(content)
         (self._directory / "key.pub").write_bytes(secret(key or self._by).public.to_pem())
@@ -84,12 +86,12 @@ def test_an_approval_of_a_release_is_accepted_for_its_artifacts_and_its_key_only
     by: str, predicate_type: str | None, tmp_path: Path
 ) -> None:
     cosign = Cosign(tmp_path, signed_document("approval of release", by), by)
-    cosign.says(ACCEPTED, predicate_type)
-    cosign.says(ACCEPTED, predicate_type, SECOND)
-    cosign.says(OTHER_BYTES, predicate_type, b"evil\n")
-    cosign.says(OTHER_SIGNATURE, predicate_type, key=OTHER_KEYS[by])
+    cosign.assert_result(ACCEPTED, predicate_type)
+    cosign.assert_result(ACCEPTED, predicate_type, SECOND)
+    cosign.assert_result(OTHER_BYTES, predicate_type, b"evil\n")
+    cosign.assert_result(OTHER_SIGNATURE, predicate_type, key=OTHER_KEYS[by])
     # It looks at the signature first: where it blames the bytes, the signature was good.
-    cosign.says(OTHER_SIGNATURE, predicate_type, b"evil\n", key=OTHER_KEYS[by])
+    cosign.assert_result(OTHER_SIGNATURE, predicate_type, b"evil\n", key=OTHER_KEYS[by])
 
 
 @pytest.mark.parametrize("by", OTHER_KEYS)
@@ -107,4 +109,4 @@ def test_cosign_accepts_no_document_other_than_a_release_approval_for_an_artifac
     envelope = signed_document(kind, by)
     cosign = Cosign(tmp_path, envelope, by)
     for predicate_type in {json.loads(envelope.payload)["predicateType"], Approval.TYPE, None}:
-        cosign.says(OTHER_BYTES, predicate_type)
+        cosign.assert_result(OTHER_BYTES, predicate_type)

@@ -46,7 +46,7 @@ class Violation(Frozen):
 
     at: datetime
     code: str
-    says: str
+    message: str
     position: int | None = None
 
 
@@ -91,8 +91,8 @@ class ViolationDetector:
             about = request_text(ceremony.request)
             about = f"for {about}" if isinstance(statement, Request) else f"of {about}"
             what = f"{statement.signer}'s {statement_noun(statement)} {about}"
-            says = f"The coordinator accepted {what}, although {reason_text(error)}"
-            self._add("admitted", says, entry.at, before.size)
+            message = f"The coordinator accepted {what}, although {reason_text(error)}"
+            self._add("admitted", message, entry.at, before.size)
 
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
         """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
@@ -107,15 +107,18 @@ class ViolationDetector:
             return
         if recorded is not EndReason.COMMITTED:
             actual = "had reached quorum" if due is EndReason.COMMITTED else f"was {ending_text(due)}"
-            code, says = "aborted", f"ended {about} as {ending_text(recorded)}, although the request {actual}"
+            code, message = (
+                "aborted",
+                f"ended {about} as {ending_text(recorded)}, although the request {actual}",
+            )
         elif due is not None:
-            code, says = "committed", f"approved {about}, although the request was {ending_text(due)}"
+            code, message = "committed", f"approved {about}, although the request was {ending_text(due)}"
         elif until := commits_at(ceremony, before):
             code = "veto-window"
-            says = f"approved {about}, although it could be vetoed until {time_text(until)}"
+            message = f"approved {about}, although it could be vetoed until {time_text(until)}"
         else:
-            code, says = "committed", f"approved {about} using an approval from a blocked key"
-        self._add(code, f"The coordinator {says}", entry.at, before.size)
+            code, message = "committed", f"approved {about} using an approval from a blocked key"
+        self._add(code, f"The coordinator {message}", entry.at, before.size)
 
     def report_invalid_note(self, error: QuorumsealError, entry: Entry, before: LogState) -> None:
         """Record a violation for a note entry that the rules do not accept.
@@ -123,7 +126,7 @@ class ViolationDetector:
         A decision that is logged as a note appears to have arrived, but has no effect. A malicious
         coordinator could suppress a veto by logging it as a note.
         """
-        code, says = "note", f"logged a note that is invalid because {reason_text(error)}"
+        code, message = "note", f"logged a note that is invalid because {reason_text(error)}"
         with suppress(QuorumsealError):
             envelope = read_body(entry, Envelope)
             signers = [listed.signer.name for listed in before.policy.signers_of(envelope)]
@@ -135,12 +138,15 @@ class ViolationDetector:
                 self.unreadable[f"a statement that {signers[0]} signed"].append(entry.at)
                 return
             if statement.signer not in signers:
-                code, says = "forged", f"logged a note in {statement.signer}'s name without their signature"
+                code, message = (
+                    "forged",
+                    f"logged a note in {statement.signer}'s name without their signature",
+                )
             elif isinstance(statement, Request | Decision):
                 release = release_in(statement, self._history) or "an unknown request"
                 what = f"{statement.signer}'s {statement_noun(statement)} for {release}"
-                code, says = "parked", f"logged {what} as a note, where it has no effect"
-        self._add(code, f"The coordinator {says}", entry.at, before.size)
+                code, message = "parked", f"logged {what} as a note, where it has no effect"
+        self._add(code, f"The coordinator {message}", entry.at, before.size)
 
     def track_obligations(self, entry: Entry, before: LogState, after: LogState) -> None:
         """Update the record of which entries the coordinator must write next, after an entry is stored."""
@@ -179,26 +185,30 @@ class ViolationDetector:
                 self._reported.add(name)
                 about = request_text(ceremony.request)
                 if due is EndReason.COMMITTED:
-                    says = f"The coordinator withheld the commit entry for {about}, which had reached quorum"
-                    self._add("withheld", says, at, position)
+                    message = (
+                        f"The coordinator withheld the commit entry for {about}, which had reached quorum"
+                    )
+                    self._add("withheld", message, at, position)
                 else:
-                    says = f"The coordinator left {about} open, although the request was {ending_text(due)}"
-                    self._add("left-open", says, at, position)
+                    message = (
+                        f"The coordinator left {about} open, although the request was {ending_text(due)}"
+                    )
+                    self._add("left-open", message, at, position)
         last = state.cosignatures.last_status_at
         is_overdue = (
             last is not None and last != self._overdue_status and last + MAX_STATUS_AGE + MAX_CLOCK_SKEW < at
         )
         if self._owes_status or is_overdue:
             self._owes_status, self._overdue_status = False, last
-            says = "The coordinator withheld a status entry, which informs consumers of changes"
-            self._add("status", says, at, position)
+            message = "The coordinator withheld a status entry, which informs consumers of changes"
+            self._add("status", message, at, position)
 
-    def _add(self, code: str, says: str, at: datetime, position: int) -> None:
+    def _add(self, code: str, message: str, at: datetime, position: int) -> None:
         self._counts[code, at.date()] += 1
         count = self._counts[code, at.date()]
         if count <= MAX_VIOLATIONS_PER_DAY:
             more = "; more of this kind on that day are not listed" if count == MAX_VIOLATIONS_PER_DAY else ""
-            self.violations.append(Violation(at=at, code=code, says=says + more, position=position))
+            self.violations.append(Violation(at=at, code=code, message=message + more, position=position))
 
 
 def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:

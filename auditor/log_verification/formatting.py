@@ -50,7 +50,7 @@ def reason_text(error: QuorumsealError) -> str:
 
 def ending_text(ending: EndReason | None) -> str:
     """Return the word that describes how a request ended, or ``still open`` if it has not ended."""
-    words = {None: "still open", EndReason.CANCELLED: "canceled", EndReason.VOID: "invalid"}
+    words = {None: "still open", EndReason.CANCELED: "canceled", EndReason.VOID: "invalid"}
     return "refused for lack of room" if ending is EndReason.NO_ROOM else words.get(ending, str(ending))
 
 

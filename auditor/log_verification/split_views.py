@@ -51,14 +51,14 @@ def _record_split_view(audit: AuditContext, log: SignedLog, proof: SplitViewProo
         check_split_view_proof(proof, log.origin, keys)
     except QuorumsealError:
         return False
-    says = f"Split view: the log's key has signed two histories of {log.origin}"
+    message = f"Split view: the log's key has signed two histories of {log.origin}"
     try:
         check_split_view_proof(proof, log.origin, keys[-1:])
     except QuorumsealError:
-        says += ". That key has since been replaced, so anyone who still has it could have done this"
-    if says not in audit.split_views:
-        audit.split_views[says] = proof
-        audit.violations.append(Violation(at=audit.at, code="fork", says=says))
+        message += ". That key has since been replaced, so anyone who still has it could have done this"
+    if message not in audit.split_views:
+        audit.split_views[message] = proof
+        audit.violations.append(Violation(at=audit.at, code="fork", message=message))
     return True
 
 
@@ -86,8 +86,10 @@ def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
             audit.gaps.append(f"{name} has newer entries than this copy, so audit that file too")
     lineages = audit.state.policy.lineage, other.state.policy.lineage
     if any(one != another for one, another in zip(*lineages, strict=False)):
-        says = f"The policy administrators signed two conflicting policy histories; {name} has the other one"
-        audit.violations.append(Violation(at=audit.at, code="policy-fork", says=says))
+        message = (
+            f"The policy administrators signed two conflicting policy histories; {name} has the other one"
+        )
+        audit.violations.append(Violation(at=audit.at, code="policy-fork", message=message))
 
 
 def _compare_checkpoint(
@@ -104,8 +106,10 @@ def _compare_checkpoint(
     leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_SPLIT_VIEW_LEAVES)))
     proof = SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
     if not any(_record_split_view(audit, signed_log, proof) for signed_log in audit.replay.logs):
-        says = f"Split view: two histories of {log.origin} were signed, but no shareable proof could be built"
-        audit.violations.append(Violation(at=audit.at, code="fork", says=says))
+        message = (
+            f"Split view: two histories of {log.origin} were signed, but no shareable proof could be built"
+        )
+        audit.violations.append(Violation(at=audit.at, code="fork", message=message))
     return False
 
 
@@ -120,13 +124,15 @@ def compare_document(audit: AuditContext, path: str) -> None:
         hidden = list(_find_hidden(audit, data))
     except QuorumsealError as error:
         reason = (
-            f"{name} is not a pack, log export, bundle, or status file of {audit.state.root.organisation}"
+            f"{name} is not a pack, log export, bundle, or status file of {audit.state.root.organization}"
         )
         raise UserFacingError(error.code, reason, "Check the file that you gave to --against.") from None
     _compare_proofs(audit, status.entry.data, status.proofs, name)
     if hidden:
-        says = f"{name} omits {names_text(hidden)}, which the log already contained when the file was signed"
-        audit.violations.append(Violation(at=status.signed_at, code="hidden", says=says))
+        message = (
+            f"{name} omits {names_text(hidden)}, which the log already contained when the file was signed"
+        )
+        audit.violations.append(Violation(at=status.signed_at, code="hidden", message=message))
     return None
 
 
@@ -150,7 +156,7 @@ def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
     """Yield the revocations that a status file omits even though they were logged before it was signed."""
     root, ever = audit.state.signed.root_digests[0], timedelta.max
     trust = TrustFile(
-        organisation="", root=root, status_required=False, max_signed_age=ever, max_witnessed_age=ever
+        organization="", root=root, status_required=False, max_signed_age=ever, max_witnessed_age=ever
     )
     status = open_status(data, trust)
     signed_at = status.signed_at - MAX_CLOCK_SKEW

@@ -36,14 +36,17 @@ def _results(ceremony: CeremonyState, audit: AuditContext) -> Iterator[AuditRow]
         if receipt.outcome is DeliveryOutcome.STARTED:
             started[receipt.target] = receipt
             continue
-        start, severity, says = started.pop(receipt.target, receipt), Severity.CLAIM, receipt_text(receipt)
+        start, severity, message = started.pop(receipt.target, receipt), Severity.CLAIM, receipt_text(receipt)
         # An honest publisher can log "started" just after a revocation, but it then checks and refuses.
         # A failure without a start happened during the download, before the target was contacted.
         has_run = receipt.outcome is DeliveryOutcome.FAILED and start is not receipt
         if (has_run or receipt.outcome is DeliveryOutcome.DELIVERED) and _was_stopped(ceremony, start, audit):
-            severity, says = Severity.CRITICAL, f"{says}, which started after a revocation or during a hold"
-        says = f"{ceremony.release}: {receipt.signer} {says}"
-        yield _row(ceremony, receipt, logged.at, severity, says, receipt.outcome)
+            severity, message = (
+                Severity.CRITICAL,
+                f"{message}, which started after a revocation or during a hold",
+            )
+        message = f"{ceremony.release}: {receipt.signer} {message}"
+        yield _row(ceremony, receipt, logged.at, severity, message, receipt.outcome)
 
 
 def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditContext) -> bool:
@@ -72,12 +75,14 @@ def _not_withdrawn(ceremony: CeremonyState, audit: AuditContext) -> Iterator[Aud
         if may_be_at_target(outcomes) and not (
             target in withdrawn or last.outcome is DeliveryOutcome.WITHDRAWN
         ):
-            says = f"{ceremony.release} was revoked, but no publisher reported withdrawing it from {target}"
-            yield _row(ceremony, last, revoked_at, Severity.CRITICAL, says, "still-at-target")
+            message = (
+                f"{ceremony.release} was revoked, but no publisher reported withdrawing it from {target}"
+            )
+            yield _row(ceremony, last, revoked_at, Severity.CRITICAL, message, "still-at-target")
 
 
 def _row(
-    ceremony: CeremonyState, receipt: Receipt, at: datetime, mark: Severity, says: str, outcome: str
+    ceremony: CeremonyState, receipt: Receipt, at: datetime, severity: Severity, message: str, outcome: str
 ) -> AuditRow:
     cells = {"release": ceremony.release, "target": receipt.target, "publisher": receipt.signer}
-    return AuditRow(at=at, mark=mark, says=says, cells={**cells, "outcome": str(outcome)})
+    return AuditRow(at=at, severity=severity, message=message, cells={**cells, "outcome": str(outcome)})

@@ -31,7 +31,7 @@ def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each rule violation by the coordinator."""
     for violation in audit.violations:
         cells = {"code": violation.code, "position": violation.position}
-        yield AuditRow(at=violation.at, mark=Severity.CRITICAL, says=violation.says, cells=cells)
+        yield AuditRow(at=violation.at, severity=Severity.CRITICAL, message=violation.message, cells=cells)
 
 
 def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
@@ -54,8 +54,8 @@ def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
             about = request_text(request) if request else "a block"
             yield AuditRow(
                 at=reference.at,
-                mark=Severity.UNKNOWN if audit.is_omitted(reference.digest) else severity,
-                says=f"{reference.signer}'s {noun} on {about} are missing or unreadable",
+                severity=Severity.UNKNOWN if audit.is_omitted(reference.digest) else severity,
+                message=f"{reference.signer}'s {noun} on {about} are missing or unreadable",
                 cells={
                     "subject": about,
                     "signer": reference.signer,
@@ -83,26 +83,26 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
             report = _report_status(ceremony, reported_at, audit)
             severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
             duties = f"{ratification[1]}; {report[1]}"
-            says = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
+            message = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
         else:
             ended = f"{'was' if ceremony.ending else 'is'} {ending_text(ceremony.ending)}"
             is_rejected = ceremony.ending is EndReason.REJECTED
             by = f" by {names_text(sorted(ceremony.objectors))}" if is_rejected else ""
             severity = Severity.WARNING
-            says = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}{by}"
+            message = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}{by}"
         written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
         row = describe_ceremony(
             ceremony,
             audit,
-            says,
+            message,
             severity,
             end_reason=str(ceremony.ending or "open"),
             ratified_at=ratified_at,
             reported_at=reported_at,
             report=written[0][1] if written else None,
         )
-        quotes = (f"{name} reports: {text}" for name, text in written[:1] if text)
-        yield replace(row, wrote=(*row.wrote, *quotes))
+        details = (f"{name} reports: {text}" for name, text in written[:1] if text)
+        yield replace(row, wrote=(*row.wrote, *details))
 
 
 def _ratification_status(
@@ -142,8 +142,8 @@ def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
     for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.WAIVER)):
         checks = tuple(sorted(ceremony.request.waivers))
         what = f"{request_text(ceremony.request)} with a waiver for {names_text(checks)}"
-        says = f"{_approvers_text(ceremony)} approved {what}"
-        yield describe_ceremony(ceremony, audit, says, checks=checks)
+        message = f"{_approvers_text(ceremony)} approved {what}"
+        yield describe_ceremony(ceremony, audit, message, checks=checks)
 
 
 def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
@@ -154,8 +154,8 @@ def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
         named = (requests.get(lifted) for lifted in sorted(ceremony.request.lifts))
         lifted = tuple(request_text(request) if request else "an entry not in this log" for request in named)
         what = f"{ceremony.release}, which lifted {names_text(lifted)}"
-        says = f"{_approvers_text(ceremony)} approved {what}"
-        yield describe_ceremony(ceremony, audit, says, lifted=lifted)
+        message = f"{_approvers_text(ceremony)} approved {what}"
+        yield describe_ceremony(ceremony, audit, message, lifted=lifted)
 
 
 def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
@@ -179,12 +179,12 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
                 if audit.period.has(_date_of(ceremony)):
                     who = tuple(sorted(objectors))
                     what = f"{request_text(ceremony.request)}, which {names_text(who)} had rejected"
-                    says = (
+                    message = (
                         f"{_approvers_text(ceremony)} approved {what}{'' if is_same else ' with other files'}"
                     )
                     severity = Severity.WARNING if is_same else Severity.FACT
                     yield describe_ceremony(
-                        ceremony, audit, says, severity, rejected_by=who, same_files=is_same
+                        ceremony, audit, message, severity, rejected_by=who, same_files=is_same
                     )
                 if is_same:  # Otherwise, approving other files first would hide a later exception.
                     objectors, rejected_files = set(), set()
@@ -198,13 +198,13 @@ def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
                 declaration.at
             ):
                 deadline = f"the deadline for {request_text(ceremony.request)}"
-                says = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
+                message = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
                 cells: dict[str, Cell] = {
                     "release": ceremony.release,
                     "signer": statement.signer,
                     "deadline": statement.deadline,
                 }
-                yield AuditRow(at=declaration.at, says=says, cells=cells)
+                yield AuditRow(at=declaration.at, message=message, cells=cells)
 
 
 def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
@@ -220,7 +220,7 @@ def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
 def describe_ceremony(
     ceremony: CeremonyState,
     audit: AuditContext,
-    says: str,
+    message: str,
     severity: Severity = Severity.WARNING,
     /,
     **cells: Cell,
@@ -229,8 +229,8 @@ def describe_ceremony(
     reason = UNREADABLE_TEXT if isinstance(ceremony.notes, Unreadable) else audit.text(ceremony.notes.reason)
     return AuditRow(
         at=_date_of(ceremony),
-        mark=severity,
-        says=says,
+        severity=severity,
+        message=message,
         wrote=texts(
             f"{ceremony.request.signer}: {reason}" if reason else None, find_ticket(ceremony.request)
         ),

@@ -36,7 +36,7 @@ class KeyIncident(Frozen):
     """The history of a key that was blocked or revoked, or that someone asked to block."""
 
     owner: str
-    asked_at: datetime | None = None
+    requested_at: datetime | None = None
     blockers: frozenset[str] = frozenset()
     reason: str | None = None
     """The digest of the attachment with the first reason that was given for blocking the key."""
@@ -54,11 +54,11 @@ def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
     """
     together: dict[tuple[str, datetime | None], dict[str, KeyIncident]] = defaultdict(dict)
     for key, incident in _find_incidents(audit).items():
-        together[incident.owner, incident.asked_at or incident.revoked_at][key] = incident
+        together[incident.owner, incident.requested_at or incident.revoked_at][key] = incident
     for incidents in together.values():
         # An agent key may have been removed instead of revoked, so describe the key with the worst outcome.
         incident = max(incidents.values(), key=_severity)
-        milestones = (incident.asked_at, incident.blocked_at, incident.unblocked_at, incident.revoked_at)
+        milestones = (incident.requested_at, incident.blocked_at, incident.unblocked_at, incident.revoked_at)
         times = [instant for instant in milestones if instant]
         if within := [instant for instant in times if audit.period.has(instant)]:
             yield _describe(incident, incidents.keys(), within[0], audit)
@@ -74,7 +74,7 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
         for key in sorted(block.keys):
             first = KeyIncident(
                 owner=block.owner,
-                asked_at=logged.entry.at,
+                requested_at=logged.entry.at,
                 blocked_at=audit.replay.blocked_at.get(key),
                 unblocked_at=audit.replay.unblocked_at.get(key),
             )
@@ -89,7 +89,7 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
         for key in sorted(blocks_of(adopted.policy)):
             owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
             unblocked_at = audit.replay.unblocked_at.get(key)
-            first = KeyIncident(owner=owner, asked_at=adopted.entry.at, unblocked_at=unblocked_at)
+            first = KeyIncident(owner=owner, requested_at=adopted.entry.at, unblocked_at=unblocked_at)
             incident = incidents.get(key, first)
             incidents[key] = replace(incident, blocked_at=incident.blocked_at or adopted.entry.at)
         for revoked in adopted.policy.revoked_keys:
@@ -136,10 +136,10 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
         counts = f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
     return AuditRow(
         at=at,
-        mark=Severity.CRITICAL
+        severity=Severity.CRITICAL
         if invalid or (incident.blocked_at and not (incident.revoked_at or incident.unblocked_at))
         else Severity.WARNING,
-        says=f"{incident.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
+        message=f"{incident.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
         details=(
             *([counts] if incident.revoked_at else []),
             *(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
@@ -222,7 +222,7 @@ def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
                 "needed_for_quorum": None,
                 "key": fingerprint(key),
             }
-            rows.append(AuditRow(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
+            rows.append(AuditRow(at=logged.entry.at, message=f"{signer.name} signed a policy", cells=cells))
     return iter(sorted(rows, key=lambda row: row.at))
 
 
@@ -232,18 +232,18 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
             continue
         statement = read_statement(read_body(logged.entry, Envelope).payload)
         ceremony = audit.store.ceremony(request) if (request := request_of(statement)) else None
-        says, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
+        message, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
         if ceremony is not None:
-            says += f": {request_text(ceremony.request)}"
+            message += f": {request_text(ceremony.request)}"
         if ceremony is not None and ceremony.is_committed and logged in ceremony.chain:
             is_needed = not count(ceremony.ceremony, ceremony.ceremony.policy, {key}).is_approved
             is_invalid = key in validity_of(ceremony, audit.state, audit.store, at=audit.at).void_keys
-            says += ", which depends on this signature" if is_needed else ", which has a quorum without it"
-            says += "; the key had already been stolen" if is_invalid else ""
+            message += ", which depends on this signature" if is_needed else ", which has a quorum without it"
+            message += "; the key had already been stolen" if is_invalid else ""
         yield AuditRow(
             at=logged.entry.at,
-            mark=Severity.WARNING if is_invalid else Severity.FACT,
-            says=says,
+            severity=Severity.WARNING if is_invalid else Severity.FACT,
+            message=message,
             cells={
                 "signer": statement.signer,
                 "type": statement_noun(statement),

@@ -68,7 +68,7 @@ def _describe(
     signed = f"last signed on {day_text(last)}" if last else "has not signed any statements"
     return AuditRow(
         at=start,
-        says=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",
+        message=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",
         cells={
             "name": assignment.name,
             "machine": assignment.is_machine,
@@ -90,8 +90,8 @@ def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
         if audit.period.has(policy.at):
             yield AuditRow(
                 at=policy.at,
-                mark=Severity.WARNING if policy.relaxed else Severity.FACT,
-                says=policy.message,
+                severity=Severity.WARNING if policy.relaxed else Severity.FACT,
+                message=policy.message,
                 details=policy.details,
                 cells={
                     "signers": policy.signers,
@@ -155,12 +155,12 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
         if skipped := len(new.policy.history) - len(previous.policy.lineage):
             policies = count_text(skipped, "policy", "policies")
             details.append(f"The new log follows {policies} that this copy does not have")
-        usual_mark = Severity.FACT if is_planned else Severity.WARNING
+        usual_severity = Severity.FACT if is_planned else Severity.WARNING
         what = "a planned new log" if is_planned else "a new log; the old log may have continued"
         yield AuditRow(
             at=new.entry.at,
-            mark=Severity.CRITICAL if unseen or (skipped if is_planned else dropped) else usual_mark,
-            says=f"{names_text(signers_of(new))} started {what}",
+            severity=Severity.CRITICAL if unseen or (skipped if is_planned else dropped) else usual_severity,
+            message=f"{names_text(signers_of(new))} started {what}",
             details=tuple(details),
             cells={
                 "origin": new.policy.log.origin,

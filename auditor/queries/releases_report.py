@@ -83,8 +83,8 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     deliveries = tuple(map(delivery_line, record.deliveries))
     return AuditRow(
         at=release.at,
-        mark=severity,
-        says=f"{name} {status}",
+        severity=severity,
+        message=f"{name} {status}",
         details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds, *deliveries),
         wrote=texts(None, main.ticket),
         cells={
@@ -145,8 +145,8 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             how += ", by renewing an earlier approval without a new review" if renews else ""
             yield AuditRow(
                 at=logged.entry.at,
-                mark=Severity.WARNING if accepted else Severity.FACT,
-                says=f"{statement.signer} {verb} {request_text(ceremony.request)}{how}",
+                severity=Severity.WARNING if accepted else Severity.FACT,
+                message=f"{statement.signer} {verb} {request_text(ceremony.request)}{how}",
                 details=(key_kind.text,),
                 wrote=texts(reason),
                 cells={

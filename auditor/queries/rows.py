@@ -13,12 +13,12 @@ from quorumseal.terminal.csv_output import Cell, csv_line
 class AuditRow(Frozen, kw_only=True):
     """One result of a query, with a sentence for people and cells for CSV and JSON output.
 
-    Quorumseal generates ``says`` and ``details``. ``wrote`` and ``cells`` can contain untrusted text.
+    Quorumseal generates ``message`` and ``details``. ``wrote`` and ``cells`` can contain untrusted text.
     """
 
     at: datetime
-    mark: Severity = Severity.FACT
-    says: str
+    severity: Severity = Severity.FACT
+    message: str
     details: tuple[str, ...] = ()
     wrote: tuple[str, ...] = ()
     """Texts that signers wrote. Each is quoted separately, so that a long text cannot hide the next one."""
@@ -27,10 +27,10 @@ class AuditRow(Frozen, kw_only=True):
     @property
     def is_exception(self) -> bool:
         """Whether ``audit check`` reports this row, as either an exception or a rule violation."""
-        return self.mark in (Severity.CRITICAL, Severity.WARNING)
+        return self.severity in (Severity.CRITICAL, Severity.WARNING)
 
     def to_json(self) -> Plain:
-        return plain({"at": self.at, "severity": self.mark, "message": self.says, **self.cells})
+        return plain({"at": self.at, "severity": self.severity, "message": self.message, **self.cells})
 
 
 def texts(text: str | None, ticket: str | None = None) -> tuple[str, ...]:
@@ -47,4 +47,4 @@ def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]
     """Yield a CSV header line and then one line for each row, in RFC 4180 format."""
     yield csv_line(["at", *columns, "message"])
     for row in rows:
-        yield csv_line([row.at, *(row.cells[column] for column in columns), row.says])
+        yield csv_line([row.at, *(row.cells[column] for column in columns), row.message])

@@ -38,17 +38,17 @@ class AuditSummary(Frozen):
         return sum(map(len, self.exceptions.values()))
 
     @property
-    def mark(self) -> Severity:
+    def severity(self) -> Severity:
         """The highest severity of any row, or ``PROVED`` if there are no rows."""
-        marks = (row.mark for rows in self.exceptions.values() for row in rows)
-        return min(marks, key=lambda severity: severity.rank, default=Severity.PROVED)
+        severities = (row.severity for rows in self.exceptions.values() for row in rows)
+        return min(severities, key=lambda severity: severity.rank, default=Severity.PROVED)
 
 
 def summarize(audit: AuditContext, results: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
     """Summarize an audit. Pass the ``results`` of ``run_exception_queries`` to avoid running it again."""
     results = results or run_exception_queries(audit)
     found = {
-        name: tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.mark.rank))
+        name: tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.severity.rank))
         for name, rows in results.items()
     }
     changes = tuple(row for row in results["policies"] if not row.is_exception)
@@ -77,14 +77,14 @@ def find_gaps(audit: AuditContext) -> list[str]:
 
 def verdict_of(summary: AuditSummary, audit: AuditContext) -> tuple[Severity, str]:
     """Return the severity and text of the one-line result of an audit."""
-    violations, name = len(summary.exceptions["violations"]), audit.state.root.organisation
+    violations, name = len(summary.exceptions["violations"]), audit.state.root.organization
     exceptions = count_text(summary.count - violations, "exception")
     if violations:
         found = f"{count_text(violations, 'rule violation')} by the coordinator"
         more = f", and {exceptions}" if summary.count > violations else ""
         return Severity.CRITICAL, f"{name}'s log shows {found}{more}"
     if summary.count:
-        return summary.mark, f"{name}'s log shows {exceptions}, and no rule violations by the coordinator"
+        return summary.severity, f"{name}'s log shows {exceptions}, and no rule violations by the coordinator"
     if find_gaps(audit):
         return Severity.UNKNOWN, f"No exceptions were found, but the audit of {name} is incomplete"
     return Severity.PROVED, f"{name}'s log shows no rule violations or exceptions"
@@ -94,7 +94,7 @@ def coverage_json(audit: AuditContext) -> dict[str, Plain]:
     """Return the JSON fields that identify the audited log and describe how much of it the audit covers."""
     state = audit.state
     return {
-        "organization": state.root.organisation,
+        "organization": state.root.organization,
         "root": state.root.digest,
         "entries": state.size,
         "since": plain(audit.period.since),

@@ -52,7 +52,7 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         is_overruled = (ceremony.release, ceremony.ended_at) in overruled
         rejections = {"rejected", "rejected-before"}
         if codes - WARNINGS_ABOUT_EXCEPTIONS - rejections or (codes & rejections and not is_overruled):
-            severity = seen[0].finding.mark
+            severity = seen[0].finding.severity
         found = tuple(_quote(shared, "shown to") for shared in seen)
         row = describe_ceremony(
             ceremony,
@@ -171,4 +171,4 @@ def _describe_unknown(names: Sequence[str]) -> tuple[str, ...]:
 
 def _quote(shared: SharedFinding, lead: str) -> str:
     finding, who = shared.finding, names_text(shared.signed_by, limit=len(shared.signed_by))
-    return "\n".join([f"{lead} {who}, {finding.code}: {finding.says}", *finding.quotes])
+    return "\n".join([f"{lead} {who}, {finding.code}: {finding.message}", *finding.details])

@@ -35,7 +35,7 @@ HOLD: Final = rule("hold", PAIR, ASKERS)
 def root_of(*signers: Signer | str, threshold: int = 2) -> Root:
     """Build a root of trust. A string is the key label of a person with the role ``root``."""
     listed = tuple(signer(member, "root") if isinstance(member, str) else member for member in signers)
-    return Root(organisation="acme", quorum=(need("root", threshold),), signers=listed)
+    return Root(organization="acme", quorum=(need("root", threshold),), signers=listed)
 
 
 ROOT: Final = root_of("alice", "bob", "carol")

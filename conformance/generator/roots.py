@@ -188,21 +188,21 @@ CASES: Final[Table] = {
         ),
     },
     ("P4", ACCEPTED): {
-        "A hold lasts one second": _with_extra_rule(HOLD, lasts=SECOND),
-        "A break-glass lasts 14 days": _with_extra_rule(BREAK_GLASS, lasts=14 * DAY),
+        "A hold lasts one second": _with_extra_rule(HOLD, duration=SECOND),
+        "A break-glass lasts 14 days": _with_extra_rule(BREAK_GLASS, duration=14 * DAY),
         "A hold has two seats in one role": _with_extra_rule(HOLD, quorum=(need("engineering", 2),)),
         "A release needs one seat": under(initial_policy(rules=(rule("release", ONE_SEAT, ASKERS),))).release(
             "bob"
         ),
     },
     ("P4", "policy.invalid"): {
-        "A hold has no end": _with_extra_rule(HOLD, lasts=None),
-        "A break-glass has no end": _with_extra_rule(BREAK_GLASS, lasts=None),
-        "A revocation has an end": _with_extra_rule(REVOKE, lasts=DAY),
-        "A release has an end": _listing(rules=(replace(RELEASE, lasts=DAY),)),
-        "A hold lasts no time": _with_extra_rule(HOLD, lasts=timedelta(0)),
+        "A hold has no end": _with_extra_rule(HOLD, duration=None),
+        "A break-glass has no end": _with_extra_rule(BREAK_GLASS, duration=None),
+        "A revocation has an end": _with_extra_rule(REVOKE, duration=DAY),
+        "A release has an end": _listing(rules=(replace(RELEASE, duration=DAY),)),
+        "A hold lasts no time": _with_extra_rule(HOLD, duration=timedelta(0)),
         "A break-glass lasts a second more than 14 days": _with_extra_rule(
-            BREAK_GLASS, lasts=14 * DAY + SECOND
+            BREAK_GLASS, duration=14 * DAY + SECOND
         ),
         "A hold has one seat": _with_extra_rule(HOLD, quorum=ONE_SEAT, requester_counts=False),
         "A break-glass has one seat": _with_extra_rule(BREAK_GLASS, quorum=ONE_SEAT, requester_counts=False),

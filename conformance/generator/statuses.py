@@ -256,7 +256,7 @@ CASES: Final[Table] = {
     },
     ("V1", "policy.invalid"): {
         "The status vouches for an invalid policy": under(
-            initial_policy(rules=(RELEASE, replace(HOLD, lasts=None)))
+            initial_policy(rules=(RELEASE, replace(HOLD, duration=None)))
         )
         .release()
         .change(rules=(RELEASE,))

@@ -62,7 +62,7 @@ class Authenticator:
         caller = self._membership.find_caller(token.key)
         if caller is None:
             raise QuorumsealError("invitation.unknown" if method == "GetInvitation" else "caller.unknown")
-        self._check_signed(token, caller.key, self._membership.organisation)
+        self._check_signed(token, caller.key, self._membership.organization)
         is_exempt = caller.is_in_root and method in _OPEN_TO_BLOCKED_ROOT_MEMBERS
         require(is_exempt or not caller.is_blocked, "key.blocked", signer=caller.name)
         _check_version(metadata)

@@ -339,7 +339,7 @@ class CoordinatorServicer:
         return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
 
     async def _enroll(self, request: wire.EnrollRequest, slot: ConcurrencySlot) -> Message:
-        work = partial(take_enrollment, read_envelope(request.enrollment), self._membership.organisation)
+        work = partial(take_enrollment, read_envelope(request.enrollment), self._membership.organization)
         name = await slot.in_writer(self._writer, work)
         await slot.in_thread(self._membership.refresh)
         return wire.EnrollResponse(name=name)

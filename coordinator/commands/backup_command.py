@@ -38,8 +38,8 @@ def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         settings, file = read_settings(directory), Path(options.file)
         if os.path.isdir(file):  # noqa: PTH112 - pathlib raises an error if permission is denied
-            file /= f"{settings.organisation}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
-        head = write_backup(settings.database, file, settings.organisation)
+            file /= f"{settings.organization}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
+        head = write_backup(settings.database, file, settings.organization)
     entries = 0 if head is None else head.state.size
     if options.json:
         print_json({"done": True, "file": str(file), "entries": entries})

@@ -76,8 +76,8 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
             found.extend(part(settings, at))
         except UserFacingError as error:
             found.append(result_from_error(settings.directory.complete(error)))
-        yield from (result for result in found if result.says not in reported)
-        reported.update(result.says for result in found)
+        yield from (result for result in found if result.message not in reported)
+        reported.update(result.message for result in found)
 
 
 def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
@@ -117,7 +117,7 @@ def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[
 
 def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[DiagnosticResult]:
     """Check, on behalf of a standby, that another coordinator is active and is allowed to write."""
-    with closing(Storage(settings.database, settings.organisation)) as storage:
+    with closing(Storage(settings.database, settings.organization)) as storage:
         with storage.engines.reading() as connection:
             is_served = storage.engines.postgresql and has_serving_coordinator(connection)
         if not is_served:
@@ -140,18 +140,20 @@ def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
     if synchronous and replicas:
         found.append(passed_check("PostgreSQL replicates synchronously"))
     elif synchronous:
-        says = "Nothing can be written, because PostgreSQL needs a synchronous replica and none is connected"
-        found.append(failed_check(says, "Start a replica, or repair its connection to the primary."))
+        message = (
+            "Nothing can be written, because PostgreSQL needs a synchronous replica and none is connected"
+        )
+        found.append(failed_check(message, "Start a replica, or repair its connection to the primary."))
     elif replicas:
-        says = "PostgreSQL replicates asynchronously, so a failover can lose log entries"
+        message = "PostgreSQL replicates asynchronously, so a failover can lose log entries"
         next_step = (
             "After a failover, writing resumes only when every witness has connected. To avoid this, set "
             "synchronous_standby_names, and keep synchronous_commit on."
         )
-        found.append(warning(says, next_step))
+        found.append(warning(message, next_step))
     if timeline is None:
-        says = "PostgreSQL hides its timeline ID, so an in-place point-in-time recovery can go unnoticed"
-        found.append(warning(says, "Allow pg_current_wal_lsn(), or always restore to a new host name."))
+        message = "PostgreSQL hides its timeline ID, so an in-place point-in-time recovery can go unnoticed"
+        found.append(warning(message, "Allow pg_current_wal_lsn(), or always restore to a new host name."))
     return found
 
 
@@ -186,7 +188,7 @@ def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
 
 
 def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
-    with closing(Storage(settings.database, settings.organisation)) as storage:
+    with closing(Storage(settings.database, settings.organization)) as storage:
         state = check_database(settings, storage)
         with storage.reading() as transaction:
             pending = read_pending(transaction, state, at=at)
@@ -197,27 +199,31 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
     if state is None:
         yield _check_initial_setup(settings, pending)
         return
-    yield passed_check(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
+    yield passed_check(f"The log of {settings.organization} has {count_text(state.size, 'entry', 'entries')}")
     yield _check_policy_expiry(state, at)
     if size := find_size_warning(state):
         make_result = failed_check if size.code == REVOCATIONS_REFUSED else warning
         yield make_result(size.reason, size.next_step, size.command)
     if isinstance(state.settings, Unreadable):
-        says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
-        yield failed_check(says, "Upgrade Quorumseal on this server.")
+        message = (
+            "This version cannot read the policy's settings, so it accepts no releases or policy changes"
+        )
+        yield failed_check(message, "Upgrade Quorumseal on this server.")
     elif state.settings.jobs:
         yield passed_check(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
     log_key = state.policy.log.key
     for proposal in (proposal for proposal in pending.proposals if proposal.policy.log.key != log_key):
         awaited = names_text(awaited_signers(proposal, state), "or")
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
-        says = f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"
+        message = (
+            f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"
+        )
         if is_new_log:
             yield warning(
-                says, 'Ask each administrator to run the "quorumseal join" command that restore printed.'
+                message, 'Ask each administrator to run the "quorumseal join" command that restore printed.'
             )
         else:
-            yield warning(says, "Ask them to run", "quorumseal policy sign")
+            yield warning(message, "Ask them to run", "quorumseal policy sign")
         if proposal.policy.log.key not in settings.public_log_keys():
             next_step = "Before they sign, copy the key to this server, and add it to the log_key setting."
             yield warning("This coordinator does not have the proposed log key", next_step)
@@ -226,13 +232,13 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
 
 
 def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:
-    says = f"The initial setup of {settings.organisation} is"
+    message = f"The initial setup of {settings.organization} is"
     if pending.proposals:
         awaited = names_text(awaited_signers(pending.proposals[0], None))
-        return warning(f"{says} waiting for {awaited} to sign", "Ask them to run", "quorumseal join")
+        return warning(f"{message} waiting for {awaited} to sign", "Ask them to run", "quorumseal join")
     waits = f" waiting for {names_text(pending.invited)} to join" if pending.invited else " not complete"
     again = settings.directory.command(f"coordinator invite {min(pending.invited, default='NAME')}")
-    return warning(says + waits, "To replace a lost or expired invitation", again)
+    return warning(message + waits, "To replace a lost or expired invitation", again)
 
 
 def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
@@ -249,8 +255,8 @@ def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagno
         name = shell_quote(str(path))
         try:
             if path.stat().st_mode & stat.S_IRWXO:  # Group access is allowed, because a service may need it.
-                says = f"Other users of this computer can read {name}"
-                yield warning(says, "To remove their access", f"chmod o= {name}")
+                message = f"Other users of this computer can read {name}"
+                yield warning(message, "To remove their access", f"chmod o= {name}")
         except OSError as error:
             yield failed_check(
                 f"Cannot read {name}: {error.strerror}", "Restore the file, or correct the setting."
@@ -262,13 +268,13 @@ def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagno
 
 def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
     tls = read_tls(settings.tls_certificate, settings.tls_key)
-    says = f"The TLS certificate is valid until {day_text(tls.expires)}"
+    message = f"The TLS certificate is valid until {day_text(tls.expires)}"
     if tls.expires - at <= _CERTIFICATE_NOTICE:
         yield (warning if at < tls.expires else failed_check)(
-            says, "Replace the certificate and key files. No restart is needed."
+            message, "Replace the certificate and key files. No restart is needed."
         )
     elif not tls.is_self_signed:
-        yield passed_check(says)
+        yield passed_check(message)
 
 
 def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:

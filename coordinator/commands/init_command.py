@@ -110,9 +110,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     policy_file = _choose_policy_file(options)
-    organisation, _ = read_initial_signers(policy_file, options.policy or POLICY_FILE)
-    if options.policy is not None and organisation != options.organization:
-        reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
+    organization, _ = read_initial_signers(policy_file, options.policy or POLICY_FILE)
+    if options.policy is not None and organization != options.organization:
+        reason = f"{shell_quote(options.policy)} is for {organization}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")
     config = read_policy_config(policy_file)
     policy = config.settings
@@ -121,7 +121,7 @@ def run(options: Options) -> int:
         options.address = f"{options.url[1]}:{DEFAULT_PORT}"
     with (
         in_directory(options.data_dir) as directory,
-        making_directory(directory, organisation, read_layout(options)) as settings,
+        making_directory(directory, organization, read_layout(options)) as settings,
     ):
         write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
@@ -187,7 +187,7 @@ def _draw(
     warnings: list[str],
 ) -> None:
     screen, directory = Screen(sys.stdout), settings.directory
-    name, path = settings.organisation, shell_quote(str(directory.path))
+    name, path = settings.organization, shell_quote(str(directory.path))
     screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)

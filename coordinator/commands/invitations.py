@@ -34,7 +34,7 @@ def invite_all(
         name: invite(
             transaction,
             name,
-            organisation=settings.organisation,
+            organization=settings.organization,
             address=settings.address,
             fingerprint=fingerprint,
             auditor=auditor,
@@ -51,9 +51,9 @@ def make_address_invitations(settings: CoordinatorSettings, names: Iterable[str]
     The secrets in these invitations are not registered in the database, so they cannot be used to enroll.
     """
     fingerprint = _fingerprint(settings)
-    organisation, address = settings.organisation, settings.address
+    organization, address = settings.organization, settings.address
     return {
-        name: Invitation(name=name, organisation=organisation, address=address, fingerprint=fingerprint)
+        name: Invitation(name=name, organization=organization, address=address, fingerprint=fingerprint)
         for name in names
     }
 

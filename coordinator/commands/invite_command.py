@@ -55,7 +55,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         settings = read_settings(directory)
-        with closing(Storage(settings.database, settings.organisation)) as storage:
+        with closing(Storage(settings.database, settings.organization)) as storage:
             if options.withdraw:
                 _withdraw(storage, options.name, as_json=options.json)
             elif options.phone:
@@ -78,14 +78,14 @@ def _invite(
         return
     screen = Screen(sys.stdout)
     role = " as an auditor" if auditor else ""
-    screen.say(Severity.FACT, f"Invited {name} to {settings.organisation}{role}.")
+    screen.say(Severity.FACT, f"Invited {name} to {settings.organization}{role}.")
     screen.line(f"Send them this invitation privately. It {INVITATION_LIMITS}.")
     draw_invitations(screen, invitations.values())
 
 
 def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
     if check_database(settings, storage) is None:
-        reason = f"{settings.organisation} has not been created yet, and initial signers cannot use a phone"
+        reason = f"{settings.organization} has not been created yet, and initial signers cannot use a phone"
         raise UserFacingError("usage.arguments", reason, "Use --phone after the initial setup is complete.")
     page = phone_invitation.read_page(settings.directory.settings_file)
     with storage.writing() as transaction:
@@ -100,7 +100,7 @@ def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: b
     policy_file = shell_quote(str(settings.directory.path / POLICY_FILE))
     return UserFacingError(
         "usage.arguments",
-        f"{settings.organisation} has not been created yet, and {name} is not one of its initial signers",
+        f"{settings.organization} has not been created yet, and {name} is not one of its initial signers",
         f"Wait until the initial setup is complete, or add {name} to {policy_file}. Then run:",
         command=f"quorumseal coordinator invite {name}",
     )

@@ -122,7 +122,7 @@ def read_layout(options: LayoutOptions) -> DataDirOptions:
 
 @contextmanager
 def making_directory(
-    directory: DataDirectory, organisation: str, layout: DataDirOptions
+    directory: DataDirectory, organization: str, layout: DataDirOptions
 ) -> Iterator[CoordinatorSettings]:
     """Create the keys and the settings file, and yield the settings. If the block fails, delete the files."""
     address, listen = _choose_addresses(layout)
@@ -135,7 +135,7 @@ def making_directory(
         # Creating this file claims the directory. If two commands race, the command that fails here must not
         # delete the other command's files.
         write_new_file(
-            directory, SETTINGS_FILE, _settings_text(organisation, address, listen, layout).encode()
+            directory, SETTINGS_FILE, _settings_text(organization, address, listen, layout).encode()
         )
     except UserFacingError:
         if is_new:
@@ -160,12 +160,12 @@ def making_directory(
 
 def open_unused_database(settings: CoordinatorSettings) -> Storage:
     """Open or create the database. Reject it if it has a log, or if another setup has started in it."""
-    storage = Storage(settings.database, settings.organisation, create=True)
+    storage = Storage(settings.database, settings.organization, create=True)
     with ExitStack() as unless_returned:
         unless_returned.callback(storage.close)
         with storage.reading() as transaction:
             if transaction.size or load_membership(transaction).bootstrap is not None:
-                reason = f"Another coordinator for {settings.organisation} already uses that database"
+                reason = f"Another coordinator for {settings.organization} already uses that database"
                 next_step = "Use an empty database. For a standby, copy the existing data directory instead."
                 raise UserFacingError("usage.exists", reason, next_step)
         unless_returned.pop_all()
@@ -191,9 +191,9 @@ def _setting_line(name: str, value: str) -> str:
     return tomlkit.dumps({name: value}).rstrip()
 
 
-def _settings_text(organisation: str, address: str, listen: str, layout: DataDirOptions) -> str:
+def _settings_text(organization: str, address: str, listen: str, layout: DataDirOptions) -> str:
     values = {
-        "organization": organisation,
+        "organization": organization,
         "address": address,
         "listen": listen,
         "database": layout.database or _DATABASE,

@@ -38,7 +38,7 @@ def read_page(settings_file: Path) -> str:
 def link_of(invitation: Invitation, page: str) -> str:
     """Return the invitation link. The secret is in the URL fragment, which browsers never send."""
     code = urlsafe_b64encode(invitation.code).decode().rstrip("=")
-    return f"{page}/#join/{invitation.organisation}/{invitation.name}/{code}"
+    return f"{page}/#join/{invitation.organization}/{invitation.name}/{code}"
 
 
 def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None:
@@ -48,7 +48,7 @@ def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None
         print_json({"done": True, "invitation": link})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, f"Created an invitation for {name} to join {invitation.organisation} by phone.")
+    screen.say(Severity.FACT, f"Created an invitation for {name} to join {invitation.organization} by phone.")
     screen.line(f"Send this link to {name} privately. It is secret and works only once.")
     screen.command("", link)
     if sys.stdout.isatty():

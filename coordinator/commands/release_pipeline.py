@@ -71,7 +71,7 @@ def suggest_settings(options: PipelineOptions, products: list[str], *, demo: boo
         raise UserFacingError("usage.arguments", reason, "You can add more products to the policy later.")
     accounts = tuple(CiAccount(host=job[2], name=user[1], number=user[2]) for user in users) if job else None
     return PolicySettings(
-        drill=demo,
+        demo=demo,
         status_url=f"{options.url[0]}/bundles/status.json" if options.url else None,
         jobs=(_suggest_job(products[0], *job.groups()),) if job else None,
         accounts=accounts,
@@ -81,11 +81,11 @@ def suggest_settings(options: PipelineOptions, products: list[str], *, demo: boo
 
 def _suggest_job(product: str, repository: str, host: str, number: str) -> TrustedCiJob:
     """Return the job for a repository. Every host except github.com is assumed to run GitLab."""
-    forge, issuer, workflow = "gitlab", f"https://{host}", ".gitlab-ci.yml"
+    provider, issuer, workflow = "gitlab", f"https://{host}", ".gitlab-ci.yml"
     if host == "github.com":
-        forge, issuer, workflow = "github", _GITHUB_ISSUER, ".github/workflows/release.yml"
+        provider, issuer, workflow = "github", _GITHUB_ISSUER, ".github/workflows/release.yml"
     place = {"repository": repository, "repository_id": number, "workflow": workflow}
-    return TrustedCiJob(product=product, machine=JOB_MACHINE, forge=forge, issuer=issuer, **place)
+    return TrustedCiJob(product=product, machine=JOB_MACHINE, provider=provider, issuer=issuer, **place)
 
 
 def _suggest_target(product: str, registry: str, package: str) -> Target:
@@ -109,7 +109,7 @@ def enroll_job_machine(transaction: Transaction, settings: CoordinatorSettings, 
     keys = key, Ed25519PrivateKey(os.urandom(SECRET_BYTES)), voucher
     signing, agent, invited = (Key.of(private.public) for private in keys)
     enrollment = Enrollment(
-        organisation=settings.organisation, name=JOB_MACHINE, key=signing, agent_key=agent, voucher=invited
+        organization=settings.organization, name=JOB_MACHINE, key=signing, agent_key=agent, voucher=invited
     )
     envelope = join_envelopes(sign_payload(write_payload(enrollment), private) for private in keys)
     members = MemberDirectory(load_membership(transaction), None)
@@ -123,6 +123,6 @@ def write_workflow(job: TrustedCiJob, settings: CoordinatorSettings) -> str:
     edits it. Installing by name would allow dependency confusion, because Quorumseal is not on PyPI yet, and
     whoever registered the name there could run code with the job's token.
     """
-    template = (Path(__file__).with_name("workflows") / f"{job.forge}.yml").read_text()
+    template = (Path(__file__).with_name("workflows") / f"{job.provider}.yml").read_text()
     values = {"PRODUCT": job.product, "ADDRESS": address_for_jobs(settings)}
     return re.sub("__([A-Z]+)__", lambda found: values[found[1]], template)

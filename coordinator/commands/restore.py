@@ -71,13 +71,13 @@ class RestoreResult(Frozen):
 
 def find_organization(files: Sequence[Path]) -> str:
     """Return the organization that the files claim to belong to. The files can include at most one backup."""
-    organisation, *others = dict.fromkeys(map(_organization_of, files))
+    organization, *others = dict.fromkeys(map(_organization_of, files))
     if others:
-        reason = f"These files belong to different organizations: {organisation} and {others[0]}"
+        reason = f"These files belong to different organizations: {organization} and {others[0]}"
         raise UserFacingError("usage.arguments", reason, "Specify the files of only one organization.")
     if sum(map(is_backup, files)) > 1:
         raise UserFacingError("usage.arguments", "Only one backup can be restored", "Specify the newest one.")
-    return organisation
+    return organization
 
 
 def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool) -> RestoreResult:
@@ -91,7 +91,7 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
     former = None
     for backup in filter(is_backup, files):
         check_stopped(settings)
-        _, former = restore_backup(settings.database, backup, settings.organisation)
+        _, former = restore_backup(settings.database, backup, settings.organization)
 
     def check_own(head: LogHead) -> None:
         if has_key and head.state.policy.log.key not in settings.public_log_keys():
@@ -101,7 +101,7 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
     lengths = {path: _count_entries(path) for path in files if not is_backup(path)}
     conflicts: dict[Path, UserFacingError] = {}
     for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
-        with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
+        with closing(Storage(settings.database, settings.organization, create=True)) as storage:
             items = _showing_progress(copy, lengths[copy])
             try:
                 import_log(storage, items, at=datetime.now(UTC), check=check_own)
@@ -109,8 +109,8 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
                 if has_key or error.code != "log.fork":
                     raise
                 conflicts[copy] = error
-    sides = [(*_read_alone(copy, settings.organisation), error) for copy, error in conflicts.items()]
-    with closing(Storage(settings.database, settings.organisation)) as storage, storage.reading() as reader:
+    sides = [(*_read_alone(copy, settings.organization), error) for copy, error in conflicts.items()]
+    with closing(Storage(settings.database, settings.organization)) as storage, storage.reading() as reader:
         restored = RestoreResult(head=load_head(reader), former=former, conflicting=tuple(conflicts))
         for side, outcomes, conflict in sides:
             state = restored.require_state()
@@ -123,11 +123,11 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
     return restored
 
 
-def _read_alone(copy: Path, organisation: str) -> tuple[LogState, set[Outcome]]:
+def _read_alone(copy: Path, organization: str) -> tuple[LogState, set[Outcome]]:
     """Verify a log export in a temporary database, and return its last state and its outcomes."""
     with (
         TemporaryDirectory() as directory,
-        closing(Storage(str(Path(directory, "export.db")), organisation, create=True)) as storage,
+        closing(Storage(str(Path(directory, "export.db")), organization, create=True)) as storage,
     ):
         state = import_log(storage, read_transfer_file(str(copy)), at=datetime.now(UTC)).state
         with storage.reading() as reader:
@@ -219,7 +219,7 @@ def compare_with_published(
     # The files are read first, because a running coordinator may publish newer ones at any time.
     contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
     failure = unverifiable = None
-    with closing(Storage(settings.database, settings.organisation)) as storage, storage.writing() as writer:
+    with closing(Storage(settings.database, settings.organization)) as storage, storage.writing() as writer:
         if (head := load_head(writer)) is None:
             return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
         compared = [(f"{_DESCRIPTION} {shell_quote(str(file))}", data) for file, data in contents.items()]
@@ -255,7 +255,7 @@ def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
     # Pin the first root of trust, because the file may predate the current root. The file's age is
     # irrelevant.
     trust = TrustFile(
-        organisation=state.root.organisation,
+        organization=state.root.organization,
         root=state.signed.root_digests[0],
         status_required=True,
         max_signed_age=timedelta.max,

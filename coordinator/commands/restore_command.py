@@ -122,16 +122,16 @@ def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         has_settings = os.path.lexists(directory.settings_file)
         if logs := _backups_and_copies(files):
-            organisation = find_organization(logs)
+            organization = find_organization(logs)
         elif has_settings and layout.database is None:
-            organisation = read_settings(directory).organisation
+            organization = read_settings(directory).organization
         else:
             reason = "A new data directory or database needs a backup or a log export, but none was specified"
             next_step = "Specify a backup or log export as FILE, or an existing directory with --data-dir."
             raise UserFacingError("usage.arguments", reason, next_step)
         _require_status_file(options, files)
         if has_settings:
-            settings = _choose_settings(directory, layout, organisation)
+            settings = _choose_settings(directory, layout, organization)
             if options.new_log:
                 begun = _begin_in_place(settings, files, no_status=options.no_status)
                 _report_new_log(*begun, files, as_json=options.json)
@@ -141,7 +141,7 @@ def run(options: Options) -> int:
                 )
         elif options.new_log:
             begun = _begin_in_new_directory(
-                directory, organisation, layout, files, no_status=options.no_status
+                directory, organization, layout, files, no_status=options.no_status
             )
             _report_new_log(*begun, files, as_json=options.json)
         else:
@@ -184,7 +184,7 @@ def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
 
 
 def _choose_settings(
-    directory: DataDirectory, layout: DataDirOptions, organisation: str
+    directory: DataDirectory, layout: DataDirOptions, organization: str
 ) -> CoordinatorSettings:
     settings = read_settings(directory)
     if layout.address or layout.listen or layout.metrics or layout.publish_to or layout.passphrase_file:
@@ -192,9 +192,9 @@ def _choose_settings(
         reason = f"{file} already exists, so --database is the only setting that this command can change"
         next_step = "Edit the settings file, or specify a new directory with --data-dir."
         raise UserFacingError("usage.arguments", reason, next_step)
-    if organisation != settings.organisation:
+    if organization != settings.organization:
         reason = (
-            f"That file has the log of {organisation}, but this coordinator serves {settings.organisation}"
+            f"That file has the log of {organization}, but this coordinator serves {settings.organization}"
         )
         next_step = "Specify a different file, or a different directory with --data-dir."
         raise UserFacingError("coordinator.other_organization", reason, next_step)
@@ -238,13 +238,13 @@ def _begin_in_place(
 
 def _begin_in_new_directory(
     directory: DataDirectory,
-    organisation: str,
+    organization: str,
     layout: DataDirOptions,
     files: Sequence[Path],
     *,
     no_status: bool,
 ) -> tuple[CoordinatorSettings, RestoreResult]:
-    with making_directory(directory, organisation, layout) as settings:
+    with making_directory(directory, organization, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
         restored = restore(settings, _backups_and_copies(files), has_key=False)
@@ -261,9 +261,9 @@ def _begin_in_new_directory(
 
 def _propose_new_log(settings: CoordinatorSettings, restored: RestoreResult) -> None:
     key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
-    with closing(Storage(settings.database, settings.organisation)) as storage:
+    with closing(Storage(settings.database, settings.organization)) as storage:
         propose_log(
-            storage, key, origin=origin_of(settings.organisation, key), also_blocked=restored.also_blocked
+            storage, key, origin=origin_of(settings.organization, key), also_blocked=restored.also_blocked
         )
 
 
@@ -289,7 +289,7 @@ def _continue_log(
     restored = _restore_in_place(settings, files)
     with (
         _explaining(restored, "the coordinator cannot continue"),
-        closing(Storage(settings.database, settings.organisation)) as storage,
+        closing(Storage(settings.database, settings.organization)) as storage,
     ):
         if error := compare_with_published(settings, files, forget_earlier=no_status):
             raise error
@@ -365,7 +365,7 @@ def _report_new_log(
     screen = Screen(sys.stdout)
     screen.say(
         Severity.WAITING,
-        f"Proposed a new log for {settings.organisation}. It must be approved by {root_text(state.root)}.",
+        f"Proposed a new log for {settings.organization}. It must be approved by {root_text(state.root)}.",
     )
     last_entry_at = time_text(state.witness_state.at)
     screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")

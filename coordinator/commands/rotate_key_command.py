@@ -53,7 +53,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         settings = read_settings(directory)
-        with closing(Storage(settings.database, settings.organisation)) as storage:
+        with closing(Storage(settings.database, settings.organization)) as storage:
             state, keys = check_database(settings, storage), settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
                 reason = "The policy administrators have not yet signed the first policy of this log"

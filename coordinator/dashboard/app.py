@@ -103,7 +103,7 @@ def page_routes(context: ServiceContext, settings: DashboardSettings, threads: R
 def error_page(context: ServiceContext, code: str) -> Response:
     """Return the error page for a code. An error's own message is never shown, as it could leak paths."""
     status, title, advice = _ERROR_PAGES.get(code, _INTERNAL_ERROR_PAGE)
-    frame = PageLayout(organisation="Quorumseal", is_demo=False, at=context.now(), size=0, shows_quotes=False)
+    frame = PageLayout(organization="Quorumseal", is_demo=False, at=context.now(), size=0, shows_quotes=False)
     return HTMLResponse(render("error", frame, title=title, advice=advice), status)
 
 

@@ -112,18 +112,19 @@ class PageHandlers:
         notes = note_exceptions(records, month.has)
         policies = [note for note in note_policies(history) if month.has(note.at)]
         notes["Relaxed controls and recovery logs"] = [
-            note for note in policies if note.mark is Severity.WARNING
+            note for note in policies if note.severity is Severity.WARNING
         ]
         notes["Lost or stolen keys"] = note_blocks(history, month.has)
-        marks = [note.mark for group in notes.values() for note in group]
-        worst = min(marks, key=lambda severity: severity.rank, default=Severity.FACT)
-        says = f"The coordinator reports {count_text(len(marks), 'exception') if marks else 'no exceptions'}"
+        severities = [note.severity for group in notes.values() for note in group]
+        worst = min(severities, key=lambda severity: severity.rank, default=Severity.FACT)
+        count = count_text(len(severities), "exception") if severities else "no exceptions"
+        message = f"The coordinator reports {count}"
         too_many = (Severity.UNKNOWN, "This month has too many releases to show")
         return self._page(
             "audit",
-            verdict=(worst, says) if is_complete else too_many,
+            verdict=(worst, message) if is_complete else too_many,
             notes=notes,
-            changes=[note for note in policies if note.mark is Severity.FACT],
+            changes=[note for note in policies if note.severity is Severity.FACT],
             gaps=[] if is_complete else [f"Only the newest {MAX_RELEASES} releases were checked"],
             code=format_log_verification_code(self._snapshot.state),
             **self._months_around(month),
@@ -155,12 +156,12 @@ class PageHandlers:
     def _page(self, template: str, **values: object) -> Response:
         state = self._snapshot.state
         frame = PageLayout(
-            organisation=state.root.organisation,
+            organization=state.root.organization,
             is_demo=is_demo(state.policy),
             at=self._snapshot.at,
             size=state.size,
             shows_quotes=self._settings.behind_sign_in,
-            alarms=tuple(
+            critical_findings=tuple(
                 unconfirmed_texts(late) for late in state.unconfirmed if late.due <= self._snapshot.at
             ),
         )

@@ -38,11 +38,11 @@ def is_backup(file: Path) -> bool:
     return False
 
 
-def write_backup(database: str, file: Path, organisation: str, *, replace: bool = False) -> LogHead | None:
+def write_backup(database: str, file: Path, organization: str, *, replace: bool = False) -> LogHead | None:
     """Write a validated backup to a file, and return its log head. The coordinator can keep running."""
     if file.exists() and not replace:
         raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
-    is_older = read_version(database, organisation) < VERSION
+    is_older = read_version(database, organization) < VERSION
     with closing(Engines(database)) as engines, _draft(file) as draft:
         if engines.file is None:
             with closing(Engines(str(draft))) as copy:
@@ -53,27 +53,27 @@ def write_backup(database: str, file: Path, organisation: str, *, replace: bool 
         if is_older:
             with _draft(file) as trial:
                 _copy_file(draft, trial, "mode=rw")
-                _, head = _examine(trial, organisation, name=file)
+                _, head = _examine(trial, organization, name=file)
             _mark_as_copy(draft)
         else:
-            _, head = _examine(draft, organisation, name=file)
+            _, head = _examine(draft, organization, name=file)
         sync_to_disk(draft)
         (os.replace if replace else os.link)(draft, file)  # Unlike a rename, a link never overwrites a file.
         return head
 
 
-def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHead | None, str | None]:
+def restore_backup(database: str, file: Path, organization: str) -> tuple[LogHead | None, str | None]:
     """Replace a database with a backup.
 
     Returns:
         The restored log head, and a description of where the previous data was moved, if there was any.
     """
-    _check_replaceable(database, organisation)
+    _check_replaceable(database, organization)
     if target := file_of(database):
         with _draft(target) as draft:
             lock = lock_file(target)
             try:
-                _, head = _read_backup(file, draft, organisation)
+                _, head = _read_backup(file, draft, organization)
                 sync_to_disk(draft)
                 former = _move_aside(target)
                 draft.replace(target)
@@ -81,7 +81,7 @@ def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHea
                 os.close(lock)
         return head, former
     with _temporary_file() as copy:
-        _, head = _read_backup(file, copy, organisation)
+        _, head = _read_backup(file, copy, organization)
         with closing(Engines(str(copy))) as original, closing(Engines(database)) as replaced:
             schema = copy_database(original, replaced)
     return head, f"schema {schema} of the database" if schema else None
@@ -102,30 +102,30 @@ def abandon_database(database: str) -> None:
             forget_location(connection)
 
 
-def examine_backup(file: Path, organisation: str | None) -> tuple[str, LogHead | None]:
+def examine_backup(file: Path, organization: str | None) -> tuple[str, LogHead | None]:
     """Validate a backup without modifying it, and return its organization's name and its log head."""
     with _temporary_file() as copy:
-        return _read_backup(file, copy, organisation)
+        return _read_backup(file, copy, organization)
 
 
-def _check_replaceable(database: str, organisation: str) -> None:
+def _check_replaceable(database: str, organization: str) -> None:
     """Refuse to overwrite a database of another organization or format. A damaged database is accepted."""
     file = file_of(database)
     try:
         if file is None or file.exists():
             with closing(Engines(database)) as engines, engines.reading() as connection:
-                find_organization(connection, organisation)
+                find_organization(connection, organization)
     except UserFacingError as error:
         if error.code in ("coordinator.other_organization", "coordinator.database_format"):
             raise
 
 
-def _read_backup(file: Path, draft: Path, organisation: str | None) -> tuple[str, LogHead | None]:
+def _read_backup(file: Path, draft: Path, organization: str | None) -> tuple[str, LogHead | None]:
     if not is_backup(file):
         raise _unusable(f"{file} is not a backup", "Check the file name.")
     # With immutable=1, SQLite neither reads nor creates a journal file next to the backup.
     _copy_file(file, draft, "mode=ro&immutable=1")
-    return _examine(draft, organisation, name=file)
+    return _examine(draft, organization, name=file)
 
 
 def _copy_file(file: Path, draft: Path, uri_options: str) -> None:
@@ -141,7 +141,7 @@ def _copy_file(file: Path, draft: Path, uri_options: str) -> None:
         raise _damaged(file, str(error)) from None
 
 
-def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, LogHead | None]:
+def _examine(draft: Path, organization: str | None, *, name: Path) -> tuple[str, LogHead | None]:
     """Check the integrity of a temporary copy, upgrade its schema if needed, and mark it as a copy."""
     try:
         with closing(sqlite3.connect(draft)) as copy:
@@ -150,13 +150,13 @@ def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str,
         message = str(error)
     if message != "ok":
         raise _damaged(name, message)
-    if read_version(str(draft), organisation) < VERSION:
+    if read_version(str(draft), organization) < VERSION:
         with closing(Engines(str(draft))) as engines, engines.writing() as connection:
             migrate(connection)
-    with closing(Storage(str(draft), organisation)) as storage, storage.reading() as transaction:
+    with closing(Storage(str(draft), organization)) as storage, storage.reading() as transaction:
         head = load_head(transaction)
     _mark_as_copy(draft)
-    return storage.organisation, head
+    return storage.organization, head
 
 
 def _mark_as_copy(draft: Path) -> None:

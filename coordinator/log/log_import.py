@@ -34,7 +34,7 @@ def organization_in(items: Iterable[Item]) -> str:
     for item in items:
         if isinstance(item, LogPage) and item.entries and not item.start:
             entry = read_entry(item.entries[0])
-            return start_log(entry, MemoryStore(), pinned=None, at=entry.at).root.organisation
+            return start_log(entry, MemoryStore(), pinned=None, at=entry.at).root.organization
     raise _unusable("it does not contain the beginning of a log")
 
 
@@ -57,10 +57,10 @@ def import_log(
         for item in items:
             if isinstance(item, LogPage) and item.origin:
                 head, has_pages = _import_page(transaction, head, item, at), True
-                if head.state.root.organisation != storage.organisation:
-                    other_organization = shell_quote(head.state.root.organisation)
+                if head.state.root.organization != storage.organization:
+                    other_organization = shell_quote(head.state.root.organization)
                     raise _unusable(
-                        f"it contains the log of {other_organization}, not of {storage.organisation}"
+                        f"it contains the log of {other_organization}, not of {storage.organization}"
                     )
             elif isinstance(item, Attachment):
                 transaction.put_attachment(item)

@@ -26,19 +26,19 @@ from quorumseal.errors import UserFacingError
 _log = logging.getLogger(__name__)
 
 
-def upgrade_database(database: str, organisation: str, backups: Path) -> None:
+def upgrade_database(database: str, organization: str, backups: Path) -> None:
     """Back up and upgrade the database if its schema is older. An interrupted upgrade is safe to repeat."""
-    if read_version(database, organisation) == VERSION:
+    if read_version(database, organization) == VERSION:
         return
     with closing(Engines(database)) as engines, _exclusive_access(engines):
-        if (version := read_version(database, organisation)) == VERSION:  # Another process upgraded it.
+        if (version := read_version(database, organization)) == VERSION:  # Another process upgraded it.
             return
-        backup = backups / f"{organisation}-version-{version}.backup"
+        backup = backups / f"{organization}-version-{version}.backup"
         _log.info("Backing up the database (schema version %d) to %s before upgrading it.", version, backup)
         # Every attempt uses the same file name, so that a service in a restart loop does not fill the disk.
         for draft in backups.glob(f".*{backup.name}.*.draft*"):
             draft.unlink()
-        write_backup(database, backup, organisation, replace=True)
+        write_backup(database, backup, organization, replace=True)
         with engines.writing() as connection:
             migrate(connection)
     _log.info("Upgraded the database to schema version %d.", VERSION)

@@ -51,7 +51,9 @@ def enroll(
     page = enrollment.key.application if enrollment.key and enrollment.key.is_passkey else None
     require(page == credential.page, "enrollment.keys")
     _check_free(enrollment, members)
-    used_credential = replace(credential, envelope=envelope, had=members.listed.get(credential.name))
+    used_credential = replace(
+        credential, envelope=envelope, previous_keys=members.listed.get(credential.name)
+    )
     put(transaction, credential.key.id, used_credential)
 
 
@@ -63,9 +65,14 @@ def store_sponsored_invitations(transaction: Transaction, members: MemberDirecto
     for vote in active_votes(members.state.votes, members.blocked, at=at):
         if (key := vote.invitation) is not None and key.id not in in_use:
             in_use.add(key.id)
-            expires, had = vote.at + INVITATION_LIFETIME, members.listed.get(vote.owner)
+            expires, previous_keys = vote.at + INVITATION_LIFETIME, members.listed.get(vote.owner)
             invitation = EnrollmentCredential(
-                name=vote.owner, key=key, expires=expires, sponsor=vote.signer, sponsor_key=vote.key, had=had
+                name=vote.owner,
+                key=key,
+                expires=expires,
+                sponsor=vote.signer,
+                sponsor_key=vote.key,
+                previous_keys=previous_keys,
             )
             put(transaction, key.id, invitation)
 

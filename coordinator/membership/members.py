@@ -129,14 +129,16 @@ class MemberDirectory:
             return True
         if credential.sponsor is None and credential.enrollment is None:
             return False
-        had, has = credential.had or frozenset(), self.listed.get(credential.name)
+        previous_keys, has = credential.previous_keys or frozenset(), self.listed.get(credential.name)
         if has is None:
-            return credential.had is not None
+            return credential.previous_keys is not None
         # Whole keys are compared, because an enrollment may only add second keys to keys that are listed.
         enrolled = {*keys_of(credential.enrollment)}
-        is_settled = not has <= had or (bool(enrolled) and enrolled <= self._keys[credential.name])
+        is_settled = not has <= previous_keys or (bool(enrolled) and enrolled <= self._keys[credential.name])
         brought = {key.id for key in enrolled}
-        return is_settled or not {credential.key.id, *brought}.isdisjoint(self.blocked | (had - has))
+        return is_settled or not {credential.key.id, *brought}.isdisjoint(
+            self.blocked | (previous_keys - has)
+        )
 
 
 def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:

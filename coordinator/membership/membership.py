@@ -230,7 +230,7 @@ class Membership:
     """A thread-safe view of the members. Methods that take a ``Batch`` must run in the writer thread."""
 
     def __init__(self, writer: Writer) -> None:
-        self._writer, self.organisation = writer, writer.storage.organisation
+        self._writer, self.organization = writer, writer.storage.organization
         self._reading = _DatabaseRead(
             snapshot=MembershipSnapshot(version=None, bootstrap=None, credentials={}, proposals={})
         )
@@ -309,10 +309,10 @@ def _members_of(batch: Batch) -> MemberDirectory:
     return MemberDirectory(load_membership(batch.transaction), batch.state_machine.state)
 
 
-def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> str:
+def take_enrollment(envelope: Envelope, organization: str, batch: Batch) -> str:
     """Verify a signed enrollment, store it, and return its name. This is a work item for the writer."""
     enrollment = open_enrollment(envelope)
-    require(enrollment.organisation == organisation, "enrollment.voucher")
+    require(enrollment.organization == organization, "enrollment.voucher")
     enroll(batch.transaction, _members_of(batch), envelope, enrollment, at=batch.state_machine.at)
     run_maintenance(batch)
     return enrollment.name

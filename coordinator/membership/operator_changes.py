@@ -32,7 +32,7 @@ def invite(
     transaction: Transaction,
     name: str,
     *,
-    organisation: str,
+    organization: str,
     address: str,
     fingerprint: bytes,
     auditor: bool = False,
@@ -42,7 +42,7 @@ def invite(
     """Create an invitation, and withdraw earlier invitations for this name. Its secret is never stored."""
     invitation = Invitation(
         name=check_name(name),
-        organisation=organisation,
+        organization=organization,
         address=",".join(read_addresses(address)),
         fingerprint=fingerprint,
     )

@@ -54,7 +54,7 @@ class EnrollmentCredential(MembershipItem):
     sponsor_key: Digest | None = None
     """The ID of the key that signed the sponsor's vote."""
     envelope: Envelope | None = None
-    had: frozenset[Digest] | None = None
+    previous_keys: frozenset[Digest] | None = None
     """The key IDs listed for this name when the credential was sponsored or used. None for a new signer."""
     is_withdrawn: bool = False
     is_over: bool = False

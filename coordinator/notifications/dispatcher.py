@@ -275,7 +275,7 @@ class ChannelDispatcher:
     def _address(
         self, notification: Notification, release: str | None, state: LogState, sent: set[bytes]
     ) -> Iterator[Message]:
-        organisation, phones = state.root.organisation, without_agent(state)
+        organization, phones = state.root.organization, without_agent(state)
         reached = sorted(filter(self._channel.reaches, notification.to))
         unsent = [name for name in reached if _marks(notification, name)[1] not in sent]
         for names in self._channel.group(unsent):
@@ -285,8 +285,8 @@ class ChannelDispatcher:
             page = notification.phone_pages.get(names[0]) if self._channel.is_personal else None
             to_decide = passkey_link(self._context, page, notification.about, names[0]) if page else None
             yield Message(
-                id=sha256(organisation.encode() + marks).hexdigest(),
-                organisation=organisation,
+                id=sha256(organization.encode() + marks).hexdigest(),
+                organization=organization,
                 release=release,
                 notification=notification,
                 to=names,

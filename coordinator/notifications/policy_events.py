@@ -84,7 +84,7 @@ def draw_policy_events(
             round=f"{at:%Y-%m}",
             at=at,
             to=state.root.persons,
-            subject=f"The status file of {state.root.organisation} needs more room",
+            subject=f"The status file of {state.root.organization} needs more room",
             paragraphs=(f"{warning.reason}. To make room, retire old releases.",),
             command=warning.command,
         )
@@ -121,7 +121,7 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
             about=state.policy.digest,
             at=newest.entry.at,
             to=everybody(state),
-            subject=f"{state.root.organisation} has a new policy",
+            subject=f"{state.root.organization} has a new policy",
             paragraphs=(text,),
             command="quorumseal policy show",
         )
@@ -175,7 +175,7 @@ def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) ->
         about=proposal.policy.digest,
         at=at,
         to=frozenset(awaited),
-        subject=f"Review a proposed policy for {state.root.organisation}",
+        subject=f"Review a proposed policy for {state.root.organization}",
         paragraphs=(f"A proposed policy is waiting for {names_text(awaited, 'or')} to review and sign it.",),
         command="quorumseal policy sign",
     )
@@ -194,7 +194,7 @@ def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
             round="" if has_ended else str(passed[-1]),
             at=at,
             to=state.root.persons,
-            subject=f"The policy of {state.root.organisation} {verb} on {day_text(end)}",
+            subject=f"The policy of {state.root.organization} {verb} on {day_text(end)}",
             paragraphs=(f"Nothing can be released after {time_text(end)} until the policy is renewed.",),
             command="quorumseal policy edit --renew",
         )

@@ -67,7 +67,7 @@ def make_files(
     The result is empty if the product has no release key, or if an old release no longer meets the quorum.
     """
     with context.log() as (state, _):
-        organisation = state.root.organisation
+        organization = state.root.organization
         key = find_release_key(state.policy, ceremony.request.product)
     if key is None:
         return {}
@@ -78,7 +78,7 @@ def make_files(
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
-    messages = messages_of(organisation, ceremony.request, ceremony.policy, key)
+    messages = messages_of(organization, ceremony.request, ceremony.policy, key)
     holders = require_readable(state.settings).holders
     if key_manager and holders and holders.key == Key.of(key).id:
         _require_fresh_status(context)
@@ -86,7 +86,7 @@ def make_files(
     else:
         signatures = _sign(context, ceremony, messages)
     try:
-        return files_of(organisation, ceremony.request, ceremony.policy, key, signatures)
+        return files_of(organization, ceremony.request, ceremony.policy, key, signatures)
     except BadSignatureError:
         raise invalid_response_error() from None
 

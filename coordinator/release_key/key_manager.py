@@ -226,5 +226,5 @@ def _new_params(state: LogState, names: Collection[str], needed: int) -> DkgPara
             dict.fromkeys({*names} - {participant.name for participant in holders}, HolderFailure.AWAY)
         )
     return DkgParams(
-        organisation=state.root.organisation, needed=needed, holders=holders, session=os.urandom(32)
+        organization=state.root.organization, needed=needed, holders=holders, session=os.urandom(32)
     )

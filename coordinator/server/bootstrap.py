@@ -19,9 +19,9 @@ from quorumseal.terminal.untrusted_text import shell_quote
 SUPPORTED_PEOPLE: Final = 100
 
 
-def origin_of(organisation: str, first_key: Key) -> str:
+def origin_of(organization: str, first_key: Key) -> str:
     """Return a log origin that is derived from its first key, and differs from other logs and witnesses."""
-    return f"{organisation}/log/{first_key.id[-8:]}"
+    return f"{organization}/log/{first_key.id[-8:]}"
 
 
 def read_policy_file(path: str) -> str:
@@ -41,14 +41,14 @@ def store_first_policy_draft(transaction: Transaction, settings: CoordinatorSett
     """
     path = str(settings.directory.path / POLICY_FILE)
     policy_file = read_policy_file(path)
-    organisation, initial_signers = read_initial_signers(policy_file, path)
-    if organisation != settings.organisation:
-        reason = f"{shell_quote(path)} is for {organisation}, not for {settings.organisation}"
+    organization, initial_signers = read_initial_signers(policy_file, path)
+    if organization != settings.organization:
+        reason = f"{shell_quote(path)} is for {organization}, not for {settings.organization}"
         raise UserFacingError("usage.settings", reason, "Correct the organization's name in the policy file.")
     # Otherwise, the policy would turn out to be too large only after everyone has enrolled.
     check_size(*preview_first_policy(read_policy_config(policy_file), at=datetime.now(UTC)))
     log_key = settings.public_log_keys()[0]
-    store_bootstrap_config(transaction, policy_file, origin=origin_of(organisation, log_key), log_key=log_key)
+    store_bootstrap_config(transaction, policy_file, origin=origin_of(organization, log_key), log_key=log_key)
     return initial_signers
 
 

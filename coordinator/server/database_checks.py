@@ -45,7 +45,7 @@ def other_log_key(settings: CoordinatorSettings) -> UserFacingError:
     return UserFacingError(
         "coordinator.log_key",
         "This coordinator does not have the key that signs that log. Either the log belongs to another "
-        f"organization named {settings.organisation}, or it uses a different key",
+        f"organization named {settings.organization}, or it uses a different key",
         "Check the database and log_key settings. If the key is permanently lost, propose a new log:",
         command="quorumseal coordinator restore FILE status.json --new-log",
     )

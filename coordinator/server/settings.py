@@ -138,7 +138,7 @@ class CoordinatorSettings(Frozen):
     """The contents of ``coordinator.toml``. Paths in the file are relative to the data directory."""
 
     directory: DataDirectory
-    organisation: str
+    organization: str
     listen: str
     address: str
     """The comma-separated addresses that agents connect to."""
@@ -247,7 +247,7 @@ def _read(
 
     fields.require_known(
         "organization",
-        *{*CoordinatorSettings.__struct_fields__} - {"organisation", "artifacts", "s3"},
+        *{*CoordinatorSettings.__struct_fields__} - {"organization", "artifacts", "s3"},
     )
     if not are_reachable(fields.text("address")):
         raise fields.invalid_field("address", "HOST:PORT, or a comma-separated list of addresses")
@@ -256,7 +256,7 @@ def _read(
     published = _texts(fields, "publish_to") if "publish_to" in fields else ()
     return CoordinatorSettings(
         directory=directory,
-        organisation=check_name(fields.text("organization")),
+        organization=check_name(fields.text("organization")),
         listen=_address(fields, "listen"),
         address=fields.text("address"),
         database=locate_database(fields.text("database"), directory.path),

@@ -116,7 +116,7 @@ class ServiceContext:
 
     def enroll(self, envelope: Envelope) -> None:
         """Store a signed enrollment, which then waits for the policy administrators to add the passkey."""
-        self._writer.run(partial(take_enrollment, envelope, self._writer.storage.organisation)).result()
+        self._writer.run(partial(take_enrollment, envelope, self._writer.storage.organization)).result()
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
         """Return a batch of entries from position ``start``, waiting up to ``wait_seconds`` for new ones.

@@ -33,7 +33,8 @@ identity: Final = Table(
     metadata,
     Column("format", Integer, nullable=False),
     Column("version", Integer, nullable=False),
-    Column("organisation", Text, primary_key=True),
+    # Every version must be able to read this table, so the column keeps its original spelling.
+    Column("organisation", Text, key="organization", primary_key=True),
     Column("location", Text, nullable=False),
 )
 head: Final = Table(
@@ -114,23 +115,23 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
         required |= {f"{name}_key" for name in metadata.tables}
     if not required & names:
         return None
-    columns = select(identity.c.format, identity.c.version, identity.c.organisation)
+    columns = select(identity.c.format, identity.c.version, identity.c.organization)
     row = connection.execute(columns).first() if identity.name in names else None
     if row is None or row.version < 1:
         raise incomplete()
     if row.format != FORMAT or row.version > VERSION:
         raise newer_database()
-    if expected not in (None, row.organisation):
+    if expected not in (None, row.organization):
         raise UserFacingError(
             "coordinator.other_organization",
-            f"this database belongs to {shell_quote(row.organisation)}, not to {expected}",
+            f"this database belongs to {shell_quote(row.organization)}, not to {expected}",
             "Specify the database that belongs to this organization.",
         )
     if row.version < VERSION:
         raise OlderDatabaseError(row.version)
     if not required <= names or not _ends_at_its_head(connection):
         raise incomplete()
-    return str(row.organisation)
+    return str(row.organization)
 
 
 def newer_database() -> UserFacingError:

@@ -72,7 +72,7 @@ func sign[T any](kind string, document T, names ...string) *pb.Envelope {
 
 // newRoot returns a root in which any two of the named people form the quorum.
 func newRoot(previous string, names ...string) root {
-	r := root{Organisation: "acme", Previous: previous, Quorum: []requirement{{"root", 2, []string{}}}}
+	r := root{Organization: "acme", Previous: previous, Quorum: []requirement{{"root", 2, []string{}}}}
 	for _, name := range names {
 		r.Signers = append(r.Signers, person(name, "root"))
 	}
@@ -325,7 +325,7 @@ func TestTheTokenAndTheApprovalMatchTheGuide(t *testing.T) {
 	approval := must(encode("approval", decision{
 		Signer: "bob", SignedAt: now.Format(timeLayout), Roles: []string{"security"}, Checks: []string{"scan"},
 		Request: "sha256:e78a8c832b01d824d55ce8cc6e51744d0b2e37901924db0d17e10a1f73c2d63d",
-		Notes:   map[string]string{"findings": digest(findings), "organisation": "acme", "product": "widget"},
+		Notes:   map[string]string{"findings": digest(findings), "organization": "acme", "product": "widget"},
 	}, []subject{widget}))
 	signature := base64.StdEncoding.EncodeToString(ed25519.Sign(signingKey, message(approval)))
 	for _, value := range []string{caller{"acme", agentKey}.token(now), publicKey(signingKey).id(), string(approval), signature} {

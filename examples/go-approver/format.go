@@ -53,7 +53,7 @@ type requirement struct {
 }
 
 type root struct {
-	Organisation string        `json:"organisation"`
+	Organization string        `json:"organisation"`
 	Previous     string        `json:"previous,omitzero"`
 	Signers      []signer      `json:"signers"`
 	Quorum       []requirement `json:"quorum"`

@@ -158,10 +158,10 @@ func (a *approver) quoteAttachment(ctx context.Context, wanted string) string {
 
 // The findings attachments, in canonical JSON, that say where the files came from.
 const (
-	ownCopies = `{"_type":"https://quorumseal.dev/findings/v1","findings":[{"code":"same-bytes","mark":"proved","quotes":[],` +
-		`"says":"The local copies of the files match the hashes in the request"}]}`
-	downloaded = `{"_type":"https://quorumseal.dev/findings/v1","findings":[{"code":"downloaded","mark":"unknown","quotes":[],` +
-		`"says":"The files were downloaded, and were not compared with an independent build"}]}`
+	ownCopies = `{"_type":"https://quorumseal.dev/findings/v1","findings":[{"code":"same-bytes","details":[],` +
+		`"message":"The local copies of the files match the hashes in the request","severity":"proved"}]}`
+	downloaded = `{"_type":"https://quorumseal.dev/findings/v1","findings":[{"code":"downloaded","details":[],` +
+		`"message":"The files were downloaded, and were not compared with an independent build","severity":"unknown"}]}`
 )
 
 func (a *approver) approve(ctx context.Context, wanted, path string, fetch bool, checks []string) error {
@@ -195,7 +195,7 @@ func (a *approver) approve(ctx context.Context, wanted, path string, fetch bool,
 	checks = append([]string{}, slices.Compact(slices.Sorted(slices.Values(checks)))...)
 	fmt.Printf("The files in %s match the request. An approval can cause their publication.\n", path)
 	fmt.Printf("Approve for the roles %+q, with the checks %+q?\n", roles, checks)
-	notes := map[string]string{"findings": digest(findings), "organisation": a.name, "product": r.Product}
+	notes := map[string]string{"findings": digest(findings), "organization": a.name, "product": r.Product}
 	return a.decide(ctx, "approval", decision{Request: r.digest, Roles: roles, Checks: checks, Notes: notes}, r.Artifacts, findings)
 }
 

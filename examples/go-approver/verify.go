@@ -156,7 +156,7 @@ func verifyPolicy(response *pb.GetPolicyResponse, trusted pin) (*organization, e
 	case trusted.Policy != "" && trusted.Policy != current.Policy && !slices.Contains(p.History, trusted.Policy):
 		return nil, errors.New("the policy does not descend from the last policy that was seen")
 	}
-	return &organization{last.Organisation, current, p}, nil
+	return &organization{last.Organization, current, p}, nil
 }
 
 // verifyRequest checks that an authorized requester signed the request under this policy (step 4).
@@ -187,8 +187,8 @@ func (o *organization) verifyRequest(e *pb.Envelope) (*openRequest, error) {
 // The fields of notes that docs/reference/statements.md defines. Any other field could be a restriction.
 var (
 	requestNotes = strings.Fields("deadline download evidence reason supersedes ticket")
-	policyNotes  = strings.Fields(`accounts agents at_once blocks break_glass_per_quarter calendar deadline drill earlier_releases
-		holders jobs max_extensions report_within_seconds shipped sources status_url targets turns unblocks veto_window_seconds`)
+	policyNotes  = strings.Fields(`accounts agents approval_order at_once blocks break_glass_per_quarter calendar deadline drill earlier_releases
+		holders jobs max_extensions report_within_seconds shipped sources status_url targets unblocks veto_window_seconds`)
 )
 
 func onlyKnown(notes map[string]any, known []string) bool {

@@ -53,7 +53,7 @@ class Message(Frozen):
 
     id: str
     """An identifier that stays the same across retries, so that a receiver can discard duplicates."""
-    organisation: str
+    organization: str
     release: str | None
     notification: Notification
     to: tuple[str, ...]

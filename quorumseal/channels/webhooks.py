@@ -107,7 +107,7 @@ def _write_event(message: Message) -> bytes:
     event = {
         "specversion": "1.0",
         "id": message.id,
-        "source": f"urn:quorumseal:{message.organisation}",
+        "source": f"urn:quorumseal:{message.organization}",
         "type": f"dev.quorumseal.{notification.kind}.v1",
         "subject": message.release or "policy",
         "time": format_timestamp(truncate_to_milliseconds(notification.at)),

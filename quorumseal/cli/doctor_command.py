@@ -65,7 +65,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     examined = {program.name: _examine(program, directory) for program, directory in _find_programs(options)}
-    healthy = all(result.mark is not Severity.CRITICAL for found in examined.values() for result in found)
+    healthy = all(result.severity is not Severity.CRITICAL for found in examined.values() for result in found)
     if options.json:
         print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
     else:
@@ -107,8 +107,8 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
 
 def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
     screen = Screen(sys.stdout)
-    problems = [result for result in found if result.mark is Severity.CRITICAL]
-    warnings = [result for result in found if result.mark is Severity.WARNING]
+    problems = [result for result in found if result.severity is Severity.CRITICAL]
+    warnings = [result for result in found if result.severity is Severity.WARNING]
     if problems:
         screen.say(Severity.CRITICAL, f"The {name} has {count_text(len(problems), 'problem')}.")
     elif warnings:
@@ -120,7 +120,7 @@ def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
     passed = [result for result in found if result not in problems + warnings]
     # The first problem is printed last, so that the output ends with the step that the user should take next.
     for result in (*passed, *warnings, *reversed(problems)):
-        screen.say(result.mark, result.says, indent=GAP)
+        screen.say(result.severity, result.message, indent=GAP)
         if result.command:
             screen.command(f"{GAP}{GAP}{result.next_step.rstrip('.:')}:", result.command)
         elif result.next_step:

@@ -3,7 +3,7 @@
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import ClassVar, Protocol
+from typing import Protocol
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
@@ -14,10 +14,8 @@ from quorumseal.record.severity import Severity
 class DiagnosticResult(Frozen):
     """The result of one check. Any untrusted text in the fields must already be escaped."""
 
-    OUTPUT_NAMES: ClassVar = {"mark": "severity", "says": "message"}
-
-    mark: Severity
-    says: str
+    severity: Severity
+    message: str
     """The message, as a sentence without a final period."""
     next_step: str = ""
     command: str = ""
@@ -30,19 +28,19 @@ class DoctorChecks(Protocol):
         """Run the checks on an agent home directory or a data directory, and yield their results."""
 
 
-def passed_check(says: str) -> DiagnosticResult:
+def passed_check(message: str) -> DiagnosticResult:
     """Return the result of a check that passed."""
-    return DiagnosticResult(mark=Severity.FACT, says=says)
+    return DiagnosticResult(severity=Severity.FACT, message=message)
 
 
-def warning(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+def warning(message: str, next_step: str, command: str = "") -> DiagnosticResult:
     """Return a result that needs attention, but does not make ``doctor`` fail."""
-    return DiagnosticResult(mark=Severity.WARNING, says=says, next_step=next_step, command=command)
+    return DiagnosticResult(severity=Severity.WARNING, message=message, next_step=next_step, command=command)
 
 
-def failed_check(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+def failed_check(message: str, next_step: str, command: str = "") -> DiagnosticResult:
     """Return a result that makes ``doctor`` fail."""
-    return DiagnosticResult(mark=Severity.CRITICAL, says=says, next_step=next_step, command=command)
+    return DiagnosticResult(severity=Severity.CRITICAL, message=message, next_step=next_step, command=command)
 
 
 def result_from_error(error: QuorumsealError) -> DiagnosticResult:

@@ -58,9 +58,11 @@ def check_job(
     if push.person != request.on_behalf_of:
         raise _error(f"The token belongs to {push.person}, but the request names {request.on_behalf_of}")
     # GitLab's token names the person who last ran the job, who may not be the person who pushed the tag.
-    verb = "pushed" if job.forge == "github" else "ran the job for"
-    says = f"{job.host} confirms: {push.person} {verb} v{request.version}, and the job requested these files"
-    return Finding(code="job", mark=Severity.PROVED, says=says, quotes=(f"commit {push.commit}",))
+    verb = "pushed" if job.provider == "github" else "ran the job for"
+    message = (
+        f"{job.host} confirms: {push.person} {verb} v{request.version}, and the job requested these files"
+    )
+    return Finding(code="job", severity=Severity.PROVED, message=message, details=(f"commit {push.commit}",))
 
 
 def _error(reason: str) -> UserFacingError:

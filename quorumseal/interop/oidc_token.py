@@ -110,9 +110,9 @@ def open_token(
     The coordinator calls this function first, so that it never parses an unauthenticated caller's request.
     """
     job = find_job(settings, product)
-    repository, event, ref, workflow, account = _CLAIMS[job.forge]
+    repository, event, ref, workflow, account = _CLAIMS[job.provider]
     tag = f"refs/tags/v{version}"
-    directory = f"{job.repository}/" if job.forge == "gitlab" else job.repository.partition("/")[2]
+    directory = f"{job.repository}/" if job.provider == "gitlab" else job.repository.partition("/")[2]
     expected_claims = (
         ("iss", job.issuer, "is from a different issuer than the one in the policy"),
         (repository, job.repository_id, "is from a different repository than the one in the policy"),

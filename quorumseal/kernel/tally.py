@@ -41,7 +41,7 @@ class Tally(Frozen):
     """The result of counting a ceremony's decisions under a policy."""
 
     request_is_valid: bool
-    cancelled_by: tuple[str, ...] = ()
+    canceled_by: tuple[str, ...] = ()
     vetoed_by: tuple[str, ...] = ()
     seats: tuple[RoleTally, ...] = ()
     by_passkey: frozenset[str] = frozenset()
@@ -56,7 +56,7 @@ class Tally(Frozen):
 
     @property
     def is_approved(self) -> bool:
-        return self.request_is_valid and not (self.cancelled_by or self.vetoed_by or self.short_roles)
+        return self.request_is_valid and not (self.canceled_by or self.vetoed_by or self.short_roles)
 
 
 def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> Tally:
@@ -109,7 +109,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
 
     return Tally(
         request_is_valid=True,
-        cancelled_by=_sorted(request.requesters & rejected.keys()),
+        canceled_by=_sorted(request.requesters & rejected.keys()),
         vetoed_by=_sorted(name for name, roles in rejected.items() if roles & rule.veto),
         seats=tuple(map(seats_of, rule.quorum)),
         by_passkey=frozenset(name for name, role in seated.items() if role not in own.get(name, ())),
@@ -119,7 +119,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
 def check_approved(tally: Tally) -> None:
     """Raise an error unless the tally is approved. The error code says why it is not."""
     require(tally.request_is_valid, "request.invalid")
-    require(not tally.cancelled_by, "ceremony.cancelled", signers=tally.cancelled_by)
+    require(not tally.canceled_by, "ceremony.cancelled", signers=tally.canceled_by)
     require(not tally.vetoed_by, "ceremony.vetoed", signers=tally.vetoed_by)
     require(not tally.short_roles, "quorum.short", roles=tally.short_roles)
 

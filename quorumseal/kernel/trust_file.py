@@ -2,10 +2,11 @@
 """The trust file, in which a consumer records the root that they trust and their freshness requirements."""
 
 from datetime import timedelta
+from typing import Annotated
 
 from quorumseal.kernel.documents import Document, read_file
 from quorumseal.kernel.entries import Outcome
-from quorumseal.proofs.strict_json.objects import Address, Digest, Name
+from quorumseal.proofs.strict_json.objects import Address, Digest, JsonName, Name
 
 
 class TrustFile(Document, kw_only=True):
@@ -13,7 +14,7 @@ class TrustFile(Document, kw_only=True):
 
     TYPE = "https://quorumseal.dev/trust/v1"
 
-    organisation: Name
+    organization: Annotated[Name, JsonName("organisation")]
     """The name used in messages. It comes from this file, so a root cannot pose as another organization."""
     root: Digest
     oldest_policy: Digest | None = None

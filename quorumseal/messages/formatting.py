@@ -122,7 +122,7 @@ def rule_text(rule: Rule) -> str:
     requester = "who can include" if rule.requester_counts else "not counting"
     requesters_veto = rule.veto == rule.requesters
     sentences = [
-        _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)) if rule.lasts else None,
+        _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.duration)) if rule.duration else None,
         f"Requires {quorum_text(rule.quorum)}, {requester} the requester.",
         f"{_members_text(rule.requesters)} can request {'or veto ' if requesters_veto else ''}it.",
         f"{_members_text(rule.veto)} can veto it." if rule.veto and not requesters_veto else None,
@@ -211,7 +211,7 @@ def ci_text(item: TrustedCiJob | CiAccount) -> str:
         return f"{item.name} has the account ID {item.number} at {item.host}"
     return (
         f"{item.workflow} in {item.repository} (repository ID {item.repository_id}) can request releases of "
-        f"{item.product} through {item.machine}, with a token from {item.issuer} ({item.forge})"
+        f"{item.product} through {item.machine}, with a token from {item.issuer} ({item.provider})"
     )
 
 

@@ -78,7 +78,7 @@ def describe_policies(policies: Iterable[LoggedPolicy], owners: Owners) -> Itera
                 is_relaxed = change.weakens and _relaxes_control(change, old, new, former, targets)
                 (relaxed if is_relaxed else routine).append(change_text(change))
         else:
-            created = f"created the organization {new.root.organisation}"
+            created = f"created the organization {new.root.organization}"
             what = "signed the earliest policy in this copy" if new.policy.history else created
         yield AdoptedPolicy(
             at=new.entry.at,

@@ -109,8 +109,8 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
         count_text(settings.max_extensions, "extension"),
     )
     yield "Deadline", f"{span_text(settings.deadline)} ({hours}), with up to {extensions}."
-    if settings.turns:
-        yield "Approval order", ", then ".join(settings.turns)
+    if settings.approval_order:
+        yield "Approval order", ", then ".join(settings.approval_order)
     emergencies = (
         f"At most {settings.break_glass_per_quarter:,} per product and quarter. Each waits "
         f"{span_text(settings.veto_window)} if it can be vetoed, and needs an incident report within "
@@ -124,5 +124,5 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
         yield "Status URL", f"New trust files check for revocations at {settings.status_url}"
     if settings.shipped:
         yield "Shipped", f"The monitor accepts the list of acknowledged items {settings.shipped}"
-    if settings.drill:
+    if settings.demo:
         yield "Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'

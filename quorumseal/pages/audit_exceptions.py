@@ -34,12 +34,12 @@ _HEADINGS: Final = {
 class AuditNote(Frozen):
     """One entry in a list of exceptions or policy changes.
 
-    Quorumseal generates ``says`` and ``details``. ``wrote`` contains untrusted text from a signer.
+    Quorumseal generates ``message`` and ``details``. ``wrote`` contains untrusted text from a signer.
     """
 
     at: datetime
-    mark: Severity
-    says: str
+    severity: Severity
+    message: str
     details: tuple[str, ...] = ()
     wrote: tuple[str, ...] = ()
     release: ReleaseRow | None = None
@@ -54,10 +54,10 @@ def note_exceptions(
         for request in record.requests:
             if request.ended_at and has(request.ended_at):
                 for kind in exception_kinds(record, request):
-                    for severity, says, wrote in _describe(kind, record, request):
+                    for severity, message, wrote in _describe(kind, record, request):
                         row = row_of(record)
                         note = AuditNote(
-                            at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row
+                            at=request.ended_at, severity=severity, message=message, wrote=wrote, release=row
                         )
                         notes[_HEADINGS[kind]].append(note)
     return notes
@@ -72,8 +72,8 @@ def note_blocks(history: LogHistory, has: Callable[[datetime], bool]) -> list[Au
     return [
         AuditNote(
             at=min(votes.values()),
-            mark=Severity.WARNING,
-            says=f"{names_text(sorted(votes))} requested a block on {owner}'s keys",
+            severity=Severity.WARNING,
+            message=f"{names_text(sorted(votes))} requested a block on {owner}'s keys",
         )
         for (owner, _), votes in incidents.items()
     ]
@@ -89,8 +89,10 @@ def _describe(
         report_steps = (step for step in record.next_steps if step.action is PendingAction.REPORT)
         is_due = any(step.request == request.digest for step in report_steps)
         ratified = "not ratified" if record.verdict.break_glass else "later ratified"
-        says = f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
-        yield Severity.WARNING, says, reason
+        message = (
+            f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
+        )
+        yield Severity.WARNING, message, reason
     elif kind is ExceptionKind.HOLD_OR_REVOCATION:
         verb = "Put on hold" if request.action is Action.HOLD else "Revoked"
         yield Severity.WARNING, f"{verb} by {approvers}", reason
@@ -106,18 +108,18 @@ def _describe(
         (who, warnings), *others = (
             (names_text(names), count_text(count, "warning")) for count, names in by_count.items()
         )
-        says = f"{who} approved the {request.noun} and accepted {warnings}"
-        says += "".join(f"; {who} accepted {warnings}" for who, warnings in others)
+        message = f"{who} approved the {request.noun} and accepted {warnings}"
+        message += "".join(f"; {who} accepted {warnings}" for who, warnings in others)
         reasons = (f"{approval.signer}: {approval.comment}" for approval in warned if approval.comment)
         yield (
-            found[0].mark,
-            says,
-            (found[0].says, *reasons, *(finding.says for finding in found[1:])),
+            found[0].severity,
+            message,
+            (found[0].message, *reasons, *(finding.message for finding in found[1:])),
         )
     elif kind is ExceptionKind.WAIVER_OR_LIFT:
-        for says in exceptions_of(request):
-            yield Severity.WARNING, says, reason
+        for message in exceptions_of(request):
+            yield Severity.WARNING, message, reason
     else:
         names = earlier_objectors(record, request)
-        says = f"{names_text(names)} rejected an earlier request for this version"
-        yield Severity.WARNING, says, reason
+        message = f"{names_text(names)} rejected an earlier request for this version"
+        yield Severity.WARNING, message, reason

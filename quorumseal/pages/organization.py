@@ -79,7 +79,7 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
         is_recovery = policy.digest in recoveries
         yield AuditNote(
             at=policy.at,
-            mark=Severity.WARNING if policy.relaxed or is_recovery else Severity.FACT,
-            says=f"{policy.message}, and started a recovery log" if is_recovery else policy.message,
+            severity=Severity.WARNING if policy.relaxed or is_recovery else Severity.FACT,
+            message=f"{policy.message}, and started a recovery log" if is_recovery else policy.message,
             details=policy.details,
         )

@@ -26,7 +26,7 @@ class Banner(Frozen, kw_only=False):
     """A notice at the top of the page. The text comes from Quorumseal, never from a signer."""
 
     symbol: str
-    says: str
+    message: str
     more: str = ""
 
 
@@ -49,7 +49,7 @@ class ReleaseView:
         shown_requests = (request for request in record.requests if request.is_open or request is self.main)
         self.requests = sorted(shown_requests, key=lambda request: not request.is_open)
         shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
-        self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.mark.rank)
+        self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.severity.rank)
         self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
         self.witnesses = list(map(witness_owner, record.witnesses))
         self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
@@ -72,7 +72,7 @@ class ReleaseView:
         """Return the warnings with the given codes that an approver signed, most severe first."""
         signed = {shared.finding for shared in self._found if who in shared.signed_by}
         shown = (finding for finding in signed if finding.is_warning and finding.code in codes)
-        return sorted(shown, key=lambda finding: (finding.mark.rank, finding.code, finding.says))
+        return sorted(shown, key=lambda finding: (finding.severity.rank, finding.code, finding.message))
 
     def banners(self) -> Iterator[Banner]:
         """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""

@@ -32,7 +32,7 @@ _BADGES: Final = {
     ReleaseState.APPROVED: Badge("out", "Approved"),
     ReleaseState.REJECTED: Badge("ended", "Rejected"),
     ReleaseState.EXPIRED: Badge("ended", "Expired"),
-    ReleaseState.CANCELLED: Badge("ended", "Canceled"),
+    ReleaseState.CANCELED: Badge("ended", "Canceled"),
     ReleaseState.HELD: Badge("stop", "On hold"),
     ReleaseState.REVOKED: Badge("stop", "Revoked"),
     ReleaseState.LAPSED: Badge("stop", "No longer valid"),
@@ -42,7 +42,7 @@ _PENDING_ACTION_TEXTS: Final = {
     PendingAction.REPORT: "to submit the incident report",
     PendingAction.RATIFY: "to request ratification",
     PendingAction.PUBLISH: "to publish it",
-    PendingAction.ASK_AGAIN: "to request approval again",
+    PendingAction.REQUEST_AGAIN: "to request approval again",
     PendingAction.RESUME: "to resume the request",
     PendingAction.RERUN_JOB: "to rerun the CI job",
 }
@@ -96,7 +96,7 @@ def badge_of(record: ReleaseRecord) -> Badge:
 
 def is_routine(finding: Finding) -> bool:
     """Return whether this is the standard disclaimer that Quorumseal does not assess the code's safety."""
-    return (finding.code, finding.mark) == ("not-judged", Severity.UNKNOWN)
+    return (finding.code, finding.severity) == ("not-judged", Severity.UNKNOWN)
 
 
 def signers_of(request: RequestRecord) -> tuple[str, ...]:
@@ -120,7 +120,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
         badge=Badge("stop", request.kind.capitalize()) if stops else badge_of(record),
         delivery=delivery_summary(record),
         worst=min(
-            found, key=lambda finding: (is_routine(finding), finding.mark is Severity.CLAIM), default=None
+            found, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
         ),
         more_warnings=max(warnings - 1, 0),
         signed=signers_of(request),

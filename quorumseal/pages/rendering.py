@@ -29,7 +29,7 @@ _MAX_LINES: Final = 12
 class PageLayout(Frozen):
     """The values that every page needs for its header, footer, and links."""
 
-    organisation: str
+    organization: str
     is_demo: bool
     at: datetime
     size: int | None
@@ -39,7 +39,7 @@ class PageLayout(Frozen):
     """
     shows_quotes: bool
     """Whether findings are shown with their excerpts from files and reports."""
-    alarms: tuple[tuple[str, str], ...] = ()
+    critical_findings: tuple[tuple[str, str], ...] = ()
     """The critical findings about the whole organization, each with its next step."""
 
     @property

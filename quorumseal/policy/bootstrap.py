@@ -32,16 +32,16 @@ MIN_REMAINING_LIFETIME: Final = timedelta(days=7)
 
 
 def suggest_policy_file(
-    organisation: str,
+    organization: str,
     products: Sequence[str],
     roles_of: Mapping[str, Set[str]],
     settings: PolicySettings | None = None,
 ) -> str:
     """Return the text of a ``policy.toml`` file with default rules for the given people and products."""
     role_names = [role for roles in roles_of.values() for role in roles]
-    for name in (organisation, *products, *roles_of, *role_names):
+    for name in (organization, *products, *roles_of, *role_names):
         check_name(name)
-    config = suggest_policy_config(organisation, products, roles_of, settings or PolicySettings())
+    config = suggest_policy_config(organization, products, roles_of, settings or PolicySettings())
     return write_policy_config(config, omits_root=len(config.root) < len(config.people))
 
 
@@ -53,8 +53,8 @@ def read_initial_signers(policy_file: str, file_name: str = "policy.toml") -> tu
     """
     config = _read_first_config(policy_file, file_name)
     for name in config.roles_of:
-        check_log_origin(f"{config.organisation}/{name}")  # This will be the signer's witness name.
-    return config.organisation, tuple(name for name in config.roles_of if name not in config.without_keys)
+        check_log_origin(f"{config.organization}/{name}")  # This will be the signer's witness name.
+    return config.organization, tuple(name for name in config.roles_of if name not in config.without_keys)
 
 
 def draft_first_policy(
@@ -102,7 +102,7 @@ def preview_first_policy(config: PolicyConfig, *, at: datetime) -> tuple[Root, P
     keyring = Keyring(
         signing={name: (Key(scheme="none", public=name),) for name in config.roles_of},
         agents={name: Key(scheme="none", public=f"agent of {name}") for name in config.roles_of},
-        origin=config.organisation,
+        origin=config.organization,
         log_key=Key(scheme="none", public=""),
     )
     proposal = draft(config, keyring, DraftBase(), at=at)

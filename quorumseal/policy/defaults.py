@@ -24,7 +24,7 @@ _ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset(
 
 
 def suggest_policy_config(
-    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], settings: PolicySettings
+    organization: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], settings: PolicySettings
 ) -> PolicyConfig:
     """Return a configuration with default rules for the given people.
 
@@ -38,7 +38,7 @@ def suggest_policy_config(
     machines = dict.fromkeys(settings.job_machines, frozenset({JOBS}))
     witnesses = frozenset([*settings.publishers, *people][:MAX_WITNESSES])
     return PolicyConfig(
-        organisation=organisation,
+        organization=organization,
         people=people,
         machines=machines | dict.fromkeys(settings.publishers, frozenset({PUBLISHERS})),
         root=administrators,
@@ -112,7 +112,7 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         veto=frozenset(requirement.role for requirement in quorum),
     )
     is_large = len(people) >= MIN_PEOPLE_IN_LARGE_TEAM
-    temporary = replace(base, quorum=_ANY_TWO, lasts=DEFAULT_TEMPORARY_DURATION)
+    temporary = replace(base, quorum=_ANY_TWO, duration=DEFAULT_TEMPORARY_DURATION)
     return (
         release,
         base if is_large else replace(base, quorum=_ANY_TWO),

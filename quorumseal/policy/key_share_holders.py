@@ -29,10 +29,10 @@ from quorumseal.statements.policy_settings import (
 
 
 def share_confirmation_message(
-    organisation: str, key: str, needed: int, agents: Iterable[AgentKey], dealings: str
+    organization: str, key: str, needed: int, agents: Iterable[AgentKey], dealings: str
 ) -> bytes:
     """Return the message that each holder's agent signs after it has verified its share of a new key."""
-    body = canonical_json([organisation, key, needed, [agent.to_json() for agent in agents], dealings])
+    body = canonical_json([organization, key, needed, [agent.to_json() for agent in agents], dealings])
     return b"quorumseal shared key\n" + body
 
 
@@ -48,7 +48,7 @@ def agents_of(names: Iterable[str], policy: Policy) -> tuple[AgentKey, ...]:
     return tuple(agents[name] for name in sorted(agents.keys() & names))
 
 
-def check_holders(organisation: str, current: Policy, policy: Policy) -> None:
+def check_holders(organization: str, current: Policy, policy: Policy) -> None:
     """Check the key share holders of a proposed policy.
 
     Raises:
@@ -62,7 +62,7 @@ def check_holders(organisation: str, current: Policy, policy: Policy) -> None:
     if was is None or (was.key, was.making) != (holders.key, holders.making):
         agents = agents_of(holders.names, current)
         signed = share_confirmation_message(
-            organisation, holders.key, holders.needed, agents, holders.making.dealings
+            organization, holders.key, holders.needed, agents, holders.making.dealings
         )
         if not (
             agents == agents_of(holders.names, policy)

@@ -25,7 +25,7 @@ class SignerThreshold(Frozen):
 class PolicyConfig(Frozen, kw_only=True):
     """The signers of an organization and what they may do, as written in ``policy.toml``."""
 
-    organisation: str
+    organization: str
     people: Mapping[str, frozenset[str]]
     """The roles of each person, not including ``EVERYONE``."""
     machines: Mapping[str, frozenset[str]]
@@ -60,7 +60,7 @@ def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
     witnesses = frozenset(witness_owner(witness.name) for witness in policy.log.witnesses)
     with_agents = policy.persons & {agent.name for agent in settings.agents}
     return PolicyConfig(
-        organisation=root.organisation,
+        organization=root.organization,
         people={signer.name: signer.roles - {EVERYONE} for signer in policy.signers if not signer.machine},
         machines={signer.name: signer.roles - {EVERYONE} for signer in policy.signers if signer.machine},
         without_keys=frozenset(signer.name for signer in policy.signers if not signer.keys),

@@ -152,7 +152,7 @@ def _sorted(keys: Set[_ListedKey]) -> list[_ListedKey]:
 def _compare_roots(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[PolicyChange]:
     if new_root == old_root:
         return
-    yield from _changed("organization", old_root.organisation, new_root.organisation, weakens=True)
+    yield from _changed("organization", old_root.organization, new_root.organization, weakens=True)
     was, now = administrators_of(old_root), administrators_of(new_root)
     if was == now:
         yield change("root_renewed", "root", administrators=now)
@@ -216,7 +216,7 @@ def is_weaker_rule(action: Action, was: Rule | None, now: Rule | None) -> bool:
         or now.requesters != was.requesters
         or not was.veto <= now.veto
         or not now.waivable <= was.waivable
-        or (now.lasts or timedelta(0)) > (was.lasts or timedelta(0))
+        or (now.duration or timedelta(0)) > (was.duration or timedelta(0))
     )
 
 
@@ -277,7 +277,7 @@ def _compare_holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
     yield from _changed("deadline", was.deadline, now.deadline)
     yield from _changed("calendar", was.calendar, now.calendar)
-    yield from _changed("approval_order", was.turns, now.turns)
+    yield from _changed("approval_order", was.approval_order, now.approval_order)
     is_shorter = now.veto_window < was.veto_window
     yield from _changed("veto_window", was.veto_window, now.veto_window, weakens=is_shorter)
     for limit in "max_extensions", "report_within", "break_glass_per_quarter":
@@ -287,7 +287,7 @@ def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterat
     yield from _changed("sources", old, new, weakens=not {*old} <= {*new})
     yield from _changed("status_url", was.status_url or "none", now.status_url or "none", weakens=True)
     yield from _changed("shipped", was.shipped or "none", now.shipped or "none", weakens=True)
-    yield from _changed("demo", was.drill, now.drill, weakens=was.drill)
+    yield from _changed("demo", was.demo, now.demo, weakens=was.demo)
 
 
 def _compare_ci(old: Policy, new: Policy) -> Iterator[PolicyChange]:

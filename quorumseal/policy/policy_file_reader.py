@@ -69,7 +69,7 @@ def read_policy_config(
 
 def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[str]) -> PolicyConfig:
     fields.require_known(*_TOP_LEVEL_KEYS)
-    organisation = _parse(fields, "organization", check_name)
+    organization = _parse(fields, "organization", check_name)
     people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
     without_keys = _names(fields, "without_keys")
     rules = tuple(map(_read_rule, fields.objects("rule")))
@@ -84,7 +84,7 @@ def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[
     settings = _read_settings(fields)
     shipped = settings.shipped or (current.settings.shipped if current else None)
     return PolicyConfig(
-        organisation=organisation,
+        organization=organization,
         people=people,
         machines=machines,
         without_keys=without_keys,
@@ -97,7 +97,7 @@ def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[
         release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
         if "release_key" in fields
         else (),
-        settings=replace(settings, shipped=shipped, drill="demo" in fields and fields.flag("demo")),
+        settings=replace(settings, shipped=shipped, demo="demo" in fields and fields.flag("demo")),
         expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
     )
 
@@ -132,7 +132,7 @@ def _read_rule(fields: FieldReader) -> Rule:
         quorum=needs,
         veto=_names(fields, "veto"),
         waivable=_names(fields, "waivable"),
-        lasts=_read_rule_duration(fields, action),
+        duration=_read_rule_duration(fields, action),
     )
     if not rule.products:
         raise FormatError(f"{fields.path('products')} must name a product")
@@ -177,10 +177,10 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
         return DEFAULT_TEMPORARY_DURATION if action.is_temporary else None
     if not action.is_temporary:
         raise FormatError(f"{fields.path('duration')}: only break-glass and hold rules can have a duration")
-    lasts = _parse(fields, "duration", _read_duration)
-    if not timedelta(0) < lasts <= MAX_TEMPORARY_TIME:
+    duration = _parse(fields, "duration", _read_duration)
+    if not timedelta(0) < duration <= MAX_TEMPORARY_TIME:
         raise fields.invalid_field("duration", f"at most {MAX_TEMPORARY_TIME.days}d")
-    return lasts
+    return duration
 
 
 def _read_settings(document: FieldReader) -> PolicySettings:
@@ -190,7 +190,7 @@ def _read_settings(document: FieldReader) -> PolicySettings:
         if name in fields:
             signed[name] = fields.value(name)
     if "approval_order" in fields:
-        signed["turns"] = [*_parse_all(fields, "approval_order", check_name)]
+        signed["approval_order"] = [*_parse_all(fields, "approval_order", check_name)]
     for name in ("veto_window", "report_within"):
         if name in fields:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
@@ -220,7 +220,7 @@ def _read_jobs(table: FieldReader) -> list[JsonValue]:
     for job in jobs.values():
         job.require_known("provider", *names)
     return [
-        {"product": product, "forge": job.text("provider"), **{name: job.text(name) for name in names}}
+        {"product": product, "provider": job.text("provider"), **{name: job.text(name) for name in names}}
         for product, job in jobs.items()
     ]
 

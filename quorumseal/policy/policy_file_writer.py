@@ -18,7 +18,7 @@ from quorumseal.statements.policy_settings import PolicySettings, Target
 _FILE: Final = """\
 # This file defines who may request and approve releases. It does not contain
 # signers' keys, which are enrolled with "quorumseal join".
-organization = {organisation}
+organization = {organization}
 # Nothing can be released from this date on. The default is one year from now.
 {expires}
 # People who have no keys. A machine signer can make requests on their behalf.
@@ -70,7 +70,7 @@ threshold = {witness_threshold}
 deadline = {deadline}
 max_extensions = {settings.max_extensions}
 # To ask roles for their approval one after another, list them here in order.
-approval_order = {turns}
+approval_order = {approval_order}
 # How long an approved break-glass release waits for a possible veto.
 veto_window = {veto_window}
 # How soon after a break-glass release its incident report is due.
@@ -128,10 +128,10 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
     settings, root = config.settings, _lines([("members", config.root), ("threshold", config.root_threshold)])
     offline_keys = "".join(write_offline_keys(*entry) for entry in sorted(config.offline_keys.items()))
     return _FILE.format(
-        organisation=_toml(config.organisation),
+        organization=_toml(config.organization),
         expires=_expires(config.expires),
         without_keys=_toml(config.without_keys),
-        demo=_DEMO if settings.drill else "",
+        demo=_DEMO if settings.demo else "",
         people=_lines(sorted(config.people.items())),
         machines=_lines(sorted(config.machines.items())),
         root=indent(root, "# ") if omits_root else root,
@@ -144,7 +144,7 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         release_keys="".join(map(write_release_key, config.release_keys)),
         settings=settings,
         deadline=_toml(write_duration(settings.deadline)),
-        turns=_toml(settings.turns),
+        approval_order=_toml(settings.approval_order),
         veto_window=_toml(write_duration(settings.veto_window)),
         report_within=_toml(write_duration(settings.report_within)),
         status_url=_lines([("status_url", settings.status_url)] if settings.status_url else []),
@@ -178,7 +178,7 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
         yield f"[jobs.{_key(job.product)}]\n"
         signed = job.to_json()
         del signed["product"]
-        yield _lines(("provider" if name == "forge" else name, value) for name, value in signed.items())
+        yield _lines(signed.items())
     for host, accounts in groupby(settings.accounts or (), key=lambda account: account.host):
         yield f"[accounts.{_toml(host)}]\n{_lines((account.name, account.number) for account in accounts)}"
 
@@ -205,8 +205,8 @@ def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
         yield "checks", checks
     if rule.waivable:
         yield "waivable", rule.waivable
-    if rule.lasts is not None:
-        yield "duration", write_duration(rule.lasts)
+    if rule.duration is not None:
+        yield "duration", write_duration(rule.duration)
 
 
 def _lines(pairs: Iterable[tuple[str, object]]) -> str:

@@ -160,7 +160,7 @@ def _draft_root(
     if current is not None and not renews and (current.signers, current.quorum) == (members, quorum):
         return current
     previous = None if current is None else current.digest
-    return Root(organisation=config.organisation, previous=previous, signers=members, quorum=quorum)
+    return Root(organization=config.organization, previous=previous, signers=members, quorum=quorum)
 
 
 def _draft_holders(config: PolicyConfig, holders: KeyShareHolders | None) -> KeyShareHolders | None:
@@ -173,7 +173,7 @@ def _draft_holders(config: PolicyConfig, holders: KeyShareHolders | None) -> Key
 
 def _draft_log(config: PolicyConfig, keyring: Keyring, agents: Mapping[str, Key]) -> LogConfig:
     named = config.people if config.witnesses is None else config.witnesses
-    prefix = f"{config.organisation}/"
+    prefix = f"{config.organization}/"
     witnesses = (Witness(name=prefix + name, key=key) for name, key in agents.items() if name in named)
     threshold = config.witness_threshold
     return LogConfig(

@@ -41,7 +41,7 @@ MAX_POLICY_LIFETIME: Final = timedelta(days=2 * 366)
 
 
 def check_first_policy(
-    proposal: Proposal, organisation: str, name: str, own: tuple[Key, ...], *, at: datetime
+    proposal: Proposal, organization: str, name: str, own: tuple[Key, ...], *, at: datetime
 ) -> Root:
     """Check an organization's first policy for one of its initial signers, and return the root of trust.
 
@@ -50,8 +50,8 @@ def check_first_policy(
     keys that are listed under ``name`` must be ``own``, which are that signer's signing key and agent key.
     """
     root, policy = proposal.root, proposal.policy
-    if root is None or root.organisation != organisation:
-        raise unsafe("wrong_organization", organization=organisation)
+    if root is None or root.organization != organization:
+        raise unsafe("wrong_organization", organization=organization)
     check_valid_successor(proposal, None, MemoryStore())
     keyring = replace(keyring_of(policy), revoked=(), holders=None)
     _check_drafted(proposal, root, keyring, DraftBase(), at=at)
@@ -94,7 +94,7 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
             raise unsafe("revocation_weakened")
     if reuses_second_key(hybrid_keys_of(policy, proposal.root or state.root), context):
         raise unsafe("second_key_reused")
-    check_holders(state.root.organisation, state.policy, policy)
+    check_holders(state.root.organization, state.policy, policy)
     if is_demo(policy) != is_demo(state.policy):
         raise unsafe("demo_changed")
     check_expiry(policy, at)

@@ -186,7 +186,7 @@ def _check_names(config: PolicyConfig) -> None:
     roles = {EVERYONE}.union(*config.roles_of.values())
     if ANYBODY in roles:
         raise invalid("reserved_role", role=ANYBODY)
-    _check_known("settings.approval_order", config.settings.turns, roles, "role")
+    _check_known("settings.approval_order", config.settings.approval_order, roles, "role")
     for rule in config.rules:
         if unknown := {*rule.requesters, *rule.veto, *(required.role for required in rule.quorum)} - roles:
             role = min(unknown)

@@ -20,7 +20,9 @@ from quorumseal.statements.notes import DecisionNotes, Report, Unreadable, decis
 MAX_TEXT_CHARS: Final = 4000
 _MAX_CACHED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = Finding(
-    code="findings-missing", mark=Severity.CRITICAL, says="The signed findings are missing or unreadable"
+    code="findings-missing",
+    severity=Severity.CRITICAL,
+    message="The signed findings are missing or unreadable",
 )
 REVIEWER_SPECIFIC_WARNINGS: Final = frozenset(
     {"files-missing", "baseline-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}

@@ -6,7 +6,7 @@ the attachment's digest. Other signers and auditors can therefore see which warn
 """
 
 from collections.abc import Iterable, Sequence
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, Final
 
 from quorumseal.errors import require
 from quorumseal.frozen import replace
@@ -15,7 +15,7 @@ from quorumseal.proofs.strict_json.objects import Bounds, JsonObject, Name
 from quorumseal.record.severity import Severity
 
 MAX_FINDINGS: Final = 40
-MAX_QUOTES: Final = 3
+MAX_DETAILS: Final = 3
 MAX_FINDING_CHARS: Final = 200
 MAX_FINDINGS_BYTES: Final = 256 << 10
 COLLEAGUE_WARNED: Final = "colleague-warned"
@@ -27,31 +27,28 @@ class Finding(JsonObject):
 
     Attributes:
         code: A stable identifier for the type of finding, such as ``files-missing``.
-        mark: The severity.
-        says: A one-line description. Other people read it, so it must not say "you" or "this computer".
-        quotes: Supporting details from the reviewed files, such as file names.
+        severity: How serious or how reliable the finding is.
+        message: A one-line description. Other people read it, so it must not say "you" or "this computer".
+        details: Supporting details from the reviewed files, such as file names.
     """
 
-    OUTPUT_NAMES: ClassVar = {"mark": "severity", "says": "message", "quotes": "details"}
-    """Signed attachments use the attribute names. The API and ``--json`` output use these names."""
-
     code: Name
-    mark: Severity
-    says: str
-    quotes: tuple[str, ...] = ()
+    severity: Severity
+    message: str
+    details: tuple[str, ...] = ()
 
     @property
     def is_warning(self) -> bool:
         """Whether this is a warning or a critical finding, which an approver must explicitly accept."""
-        return self.mark in (Severity.CRITICAL, Severity.WARNING)
+        return self.severity in (Severity.CRITICAL, Severity.WARNING)
 
     @property
     def is_informational(self) -> bool:
         """Whether the finding is only informational, so that a screen may hide it to save space."""
-        return not self.is_warning and self.mark is not Severity.UNKNOWN
+        return not self.is_warning and self.severity is not Severity.UNKNOWN
 
     def check(self) -> None:
-        require(self.mark is not Severity.WAITING and self == _shorten(self), "format.malformed")
+        require(self.severity is not Severity.WAITING and self == _shorten(self), "format.malformed")
 
 
 class Findings(Document):
@@ -67,20 +64,20 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
     If there are more than ``MAX_FINDINGS``, the least severe are replaced with one finding that counts them.
     """
-    arranged = sorted(dict.fromkeys(map(_shorten, findings)), key=lambda finding: finding.mark.rank)
+    arranged = sorted(dict.fromkeys(map(_shorten, findings)), key=lambda finding: finding.severity.rank)
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
     included, omitted = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
-    severity = Severity.FACT if omitted[0].is_informational else omitted[0].mark
+    severity = Severity.FACT if omitted[0].is_informational else omitted[0].severity
     summary = Finding(
-        code="more-findings", mark=severity, says=f"{len(omitted):,} more findings were omitted"
+        code="more-findings", severity=severity, message=f"{len(omitted):,} more findings were omitted"
     )
     return (*included, summary)
 
 
 def as_unverified_claim(finding: Finding) -> Finding:
     """Downgrade a verified finding to a claim, because only the reviewer's own computer verified it."""
-    return replace(finding, mark=Severity.CLAIM) if finding.mark is Severity.PROVED else finding
+    return replace(finding, severity=Severity.CLAIM) if finding.severity is Severity.PROVED else finding
 
 
 def write_findings(findings: Sequence[Finding]) -> bytes:
@@ -95,8 +92,8 @@ def read_findings(content: bytes) -> tuple[Finding, ...]:
 
 
 def _shorten(finding: Finding) -> Finding:
-    quotes = tuple(map(_shorten_text, finding.quotes[:MAX_QUOTES]))
-    return replace(finding, says=_shorten_text(finding.says), quotes=quotes)
+    details = tuple(map(_shorten_text, finding.details[:MAX_DETAILS]))
+    return replace(finding, message=_shorten_text(finding.message), details=details)
 
 
 def _shorten_text(text: str) -> str:

@@ -36,7 +36,7 @@ class ReleaseState(StrEnum):
     """The release is valid, and its bundle is ready. This does not mean that it was delivered anywhere."""
     REJECTED = "rejected"
     EXPIRED = "expired"
-    CANCELLED = "cancelled"
+    CANCELED = "cancelled"
     HELD = "held"
     REVOKED = "revoked"
     """The release itself was revoked, depends on a revoked key, or was not carried over to a new log."""
@@ -70,7 +70,7 @@ class PendingAction(StrEnum):
     REPORT = "report"
     RATIFY = "ratify"
     PUBLISH = "publish"
-    ASK_AGAIN = "ask-again"
+    REQUEST_AGAIN = "request-again"
     RESUME = "resume"
     RERUN_JOB = "rerun-job"
     WITNESS = "witness"
@@ -176,7 +176,8 @@ def make_record(
         ceremonies: The state of every request for the version, from oldest to newest. Must not be empty.
         state: The current state of the log.
         history: The log's earlier entries.
-        attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record marks any
+        attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record severities
+        any
             attachment that is absent as missing.
         at: The time at which to evaluate deadlines and validity.
     """
@@ -286,15 +287,15 @@ def _make_verdict(
             ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
         )
     elif main.end_reason is not None:
-        state, ends = _ABORTED.get(main.end_reason, ReleaseState.CANCELLED), None
-    marks = [shared.finding.mark for shared in main.findings]
+        state, ends = _ABORTED.get(main.end_reason, ReleaseState.CANCELED), None
+    severities = [shared.finding.severity for shared in main.findings]
     return Verdict(
         state=state,
         validity=validity.condition if validity else None,
         break_glass=main.action is Action.BREAK_GLASS,
         until=ends,
-        critical_count=marks.count(Severity.CRITICAL),
-        warning_count=marks.count(Severity.WARNING),
+        critical_count=severities.count(Severity.CRITICAL),
+        warning_count=severities.count(Severity.WARNING),
     )
 
 
@@ -319,7 +320,7 @@ def _follow_up_steps(
             (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
         )
         if verdict.validity in _FIXED_BY_NEW_REQUEST:
-            yield NextStep(requesters, PendingAction.ASK_AGAIN)
+            yield NextStep(requesters, PendingAction.REQUEST_AGAIN)
         elif verdict.break_glass and verdict.state in (
             ReleaseState.NEEDS_WITNESS,
             ReleaseState.APPROVED,

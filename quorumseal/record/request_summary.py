@@ -90,7 +90,7 @@ class RequestRecord(Frozen):
     files: tuple[NamedDigest, ...]
     waivers: tuple[str, ...]
     lifted_entries: tuple[str, ...]
-    lasts: Hidden[timedelta | None]
+    duration: Hidden[timedelta | None]
     is_open: bool
     requested_at: datetime
     ended_at: datetime | None
@@ -185,9 +185,9 @@ def record_requests(
         end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
         void = state.blocked if end_reason is None else void_keys.get(request.digest, frozenset())
         if end_reason is None:
-            tally, turns = tally_of(ceremony, void), invited_approvers(ceremony_state, state)
+            tally, invited = tally_of(ceremony, void), invited_approvers(ceremony_state, state)
         else:
-            tally, turns = count(ceremony, ceremony.policy, void), {}
+            tally, invited = count(ceremony, ceremony.policy, void), {}
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
@@ -204,7 +204,7 @@ def record_requests(
             ),
             waivers=tuple(sorted(request.waivers)),
             lifted_entries=tuple(sorted(request.lifts)),
-            lasts=ceremony.rule.lasts if ceremony.rule else None,
+            duration=ceremony.rule.duration if ceremony.rule else None,
             is_open=end_reason is None,
             requested_at=ceremony_state.chain[0].entry.at,
             ended_at=ceremony_state.ended_at,
@@ -213,7 +213,7 @@ def record_requests(
             end_reason=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
             ended_by=_find_who_ended(ceremony_state, tally, end_reason),
-            roles=_record_roles(ceremony_state, tally, turns, attached, void),
+            roles=_record_roles(ceremony_state, tally, invited, attached, void),
             findings=findings[_subject_of(ceremony_state)],
         )
         if ceremony_state.is_committed and request.action.releases:
@@ -236,7 +236,7 @@ def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tu
         # The limit on findings applies per signer, so signing many decisions does not get around it.
         for finding in arrange(tuple(found)):
             signers[finding].append(name)
-    by_severity = sorted(signers, key=lambda finding: finding.mark.rank)
+    by_severity = sorted(signers, key=lambda finding: finding.severity.rank)
     return tuple(SharedFinding(finding=finding, signed_by=tuple(signers[finding])) for finding in by_severity)
 
 
@@ -250,13 +250,13 @@ def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason
             decision.decision for decision in ceremony.decisions if isinstance(decision.decision, Rejection)
         )
         return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in rejections}))
-    return tally.cancelled_by if end_reason is EndReason.CANCELLED else ()
+    return tally.canceled_by if end_reason is EndReason.CANCELED else ()
 
 
 def _record_roles(
     ceremony: CeremonyState,
     tally: Tally,
-    turns: Mapping[str, tuple[str, ...]],
+    invited: Mapping[str, tuple[str, ...]],
     attached: AttachmentSet,
     void: Set[str],
 ) -> tuple[RoleRecord, ...]:
@@ -289,7 +289,7 @@ def _record_roles(
             role=role_tally.role,
             threshold=role_tally.threshold,
             approvals=tuple(map(counted_approval, role_tally.signers)),
-            pending_approvers=turns.get(role_tally.role, ()),
+            pending_approvers=invited.get(role_tally.role, ()),
         )
         for role_tally in tally.seats
     )

@@ -7,7 +7,7 @@ from enum import StrEnum
 class Severity(StrEnum):
     """How serious or how reliable a finding or message is. Members are listed from most to least severe."""
 
-    CRITICAL = "alarm"
+    CRITICAL = "critical"
     """A verification failed, or the release adds code that runs automatically."""
     WARNING = "warning"
     UNKNOWN = "unknown"

@@ -73,7 +73,7 @@ class Participant(JsonObject):
 class DkgParams(JsonObject):
     """The parameters of a DKG session: who receives shares, and how many holders are ``needed`` to sign."""
 
-    organisation: Name
+    organization: Name
     needed: Annotated[int, Bounds(2, MAX_HOLDERS)]
     holders: Annotated[tuple[Participant, ...], Bounds(2, MAX_HOLDERS)]
     session: Hash
@@ -157,7 +157,7 @@ class ThresholdKey(JsonObject):
             return _HANDED_ON + self.digest.encode()
         agents = [AgentKey(name=holder.name, key=Key.of(holder.agent_key)) for holder in params.holders]
         key = Key.of(self.public_key).id
-        return share_confirmation_message(params.organisation, key, params.needed, agents, self.digest)
+        return share_confirmation_message(params.organization, key, params.needed, agents, self.digest)
 
     def public_share(self, name: str) -> bytes:
         """Return the public counterpart of a holder's share, which verifies their signature shares."""

@@ -44,16 +44,16 @@ class _DelegatingKey(Frozen, kw_only=False, eq=False):
         return self.callback(message)
 
 
-def messages_of(organisation: str, request: Request, policy: Policy, key: PublicKey) -> tuple[bytes, ...]:
+def messages_of(organization: str, request: Request, policy: Policy, key: PublicKey) -> tuple[bytes, ...]:
     """Return the distinct messages that a key signs for a release, in a deterministic order."""
     messages: dict[bytes, bytes] = {}
     recorder = _DelegatingKey(key, lambda message: messages.setdefault(message, _PLACEHOLDER_SIGNATURE))
-    dict(_write(organisation, request, policy, recorder))
+    dict(_write(organization, request, policy, recorder))
     return tuple(messages)
 
 
 def files_of(
-    organisation: str, request: Request, policy: Policy, key: PublicKey, signatures: Mapping[bytes, bytes]
+    organization: str, request: Request, policy: Policy, key: PublicKey, signatures: Mapping[bytes, bytes]
 ) -> dict[str, bytes]:
     """Return the files to publish for a release, by name, given a mapping from messages to signatures.
 
@@ -65,18 +65,18 @@ def files_of(
         key.verify(signatures.get(message, b""), message)
         return signatures[message]
 
-    return dict(_write(organisation, request, policy, _DelegatingKey(key, look_up)))
+    return dict(_write(organization, request, policy, _DelegatingKey(key, look_up)))
 
 
-def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
+def public_files(organization: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
     """Yield the file name and content of the public key in the PEM, OpenSSH, and OpenPGP formats."""
     yield "release-key.pem", key.public.to_pem()
-    yield "release-key.ssh", allowed_signer(key.public, organisation)
-    yield "release-key.asc", openpgp_certificate(key, f"{organisation} releases")
+    yield "release-key.ssh", allowed_signer(key.public, organization)
+    yield "release-key.asc", openpgp_certificate(key, f"{organization} releases")
 
 
 def _write(
-    organisation: str, request: Request, policy: Policy, key: PrivateKey
+    organization: str, request: Request, policy: Policy, key: PrivateKey
 ) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of each published file, signing with ``key``.
 
@@ -84,9 +84,9 @@ def _write(
     submit an artifact that looks like a published file, such as SHA256SUMS, and obtain a valid signature for
     it.
     """
-    yield from public_files(organisation, key)
-    yield "vsa.intoto.jsonl", verification_summary(organisation, request, key)
-    if images := sign_images(organisation, request, policy, key):
+    yield from public_files(organization, key)
+    yield "vsa.intoto.jsonl", verification_summary(organization, request, key)
+    if images := sign_images(organization, request, policy, key):
         yield "images.json", canonical_json({"images": images})
     if files := files_in(request.artifacts):
         # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
@@ -96,7 +96,7 @@ def _write(
         yield "SHA256SUMS.sig", key.sign(sums)
         yield "SHA256SUMS.ssh.sig", ssh_signature(sums, key)
         yield "SHA256SUMS.asc", openpgp_signature(sums, key, request.signed_at)
-        yield "files.sigstore.json", attest_files(organisation, request, files, key)
+        yield "files.sigstore.json", attest_files(organization, request, files, key)
 
 
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
@@ -106,18 +106,18 @@ VERIFICATION_SUMMARY: Final = "https://slsa.dev/verification_summary/v1"
 LEVEL: Final = "QUORUM_APPROVED"
 
 
-def attest_files(organisation: str, request: Request, files: Sequence[Subject], key: PrivateKey) -> bytes:
+def attest_files(organization: str, request: Request, files: Sequence[Subject], key: PrivateKey) -> bytes:
     """Return a Sigstore bundle in which the release key attests that ``files`` belong to the release."""
-    return _attest(RELEASED_FILES, organisation, request, files, key)
+    return _attest(RELEASED_FILES, organization, request, files, key)
 
 
-def sign_images(organisation: str, request: Request, policy: Policy, key: PrivateKey) -> list[JsonValue]:
+def sign_images(organization: str, request: Request, policy: Policy, key: PrivateKey) -> list[JsonValue]:
     """Return the attestation and the signatures to attach to each of the release's images in its registry."""
     return [
         {
             "uri": image.uri,
             "digest": image.digest,
-            "bundle": _attest(RELEASED_IMAGE, organisation, request, image.subjects, key).decode(),
+            "bundle": _attest(RELEASED_IMAGE, organization, request, image.subjects, key).decode(),
             "signatures": [
                 _simple_signature(image.address, digest_text(subject), key) for subject in image.subjects
             ],
@@ -126,7 +126,7 @@ def sign_images(organisation: str, request: Request, policy: Policy, key: Privat
     ]
 
 
-def open_image_signatures(data: bytes, organisation: str, release: VerifiedRelease) -> list[JsonValue]:
+def open_image_signatures(data: bytes, organization: str, release: VerifiedRelease) -> list[JsonValue]:
     """Verify the untrusted content of ``images.json``, and return what ``sign_images`` returned.
 
     Only the raw signatures are taken from ``data``, and everything else is rebuilt from the release. A
@@ -149,14 +149,14 @@ def open_image_signatures(data: bytes, organisation: str, release: VerifiedRelea
         key.verify(signature := found.pop(0) if found else b"", message)
         return signature
 
-    return sign_images(organisation, ceremony.request, ceremony.policy, _DelegatingKey(key, next_signature))
+    return sign_images(organization, ceremony.request, ceremony.policy, _DelegatingKey(key, next_signature))
 
 
-def verification_summary(organisation: str, request: Request, key: PrivateKey) -> bytes:
+def verification_summary(organization: str, request: Request, key: PrivateKey) -> bytes:
     """Return a signed SLSA 1.1 verification summary (VSA) that names the organization as the verifier."""
     predicate: JsonValue = {
-        "verifier": {"id": verifier_id(organisation)},
-        "resourceUri": f"pkg:generic/{organisation}/{request.product}@{quote(request.version)}",
+        "verifier": {"id": verifier_id(organization)},
+        "resourceUri": f"pkg:generic/{organization}/{request.product}@{quote(request.version)}",
         "policy": {"digest": {"sha256": request.policy.partition(":")[2]}},
         "verificationResult": "PASSED",
         "verifiedLevels": [LEVEL],
@@ -167,16 +167,16 @@ def verification_summary(organisation: str, request: Request, key: PrivateKey) -
     return canonical_json(replace(envelope, signatures=(renamed,)).to_json()) + b"\n"
 
 
-def verifier_id(organisation: str) -> str:
+def verifier_id(organization: str) -> str:
     """Return the URI that identifies the organization as the verifier in a SLSA verification summary."""
-    return f"urn:quorumseal:{organisation}"
+    return f"urn:quorumseal:{organization}"
 
 
 def _attest(
-    predicate_type: str, organisation: str, request: Request, subjects: Sequence[Subject], key: PrivateKey
+    predicate_type: str, organization: str, request: Request, subjects: Sequence[Subject], key: PrivateKey
 ) -> bytes:
     predicate: JsonValue = {
-        "organisation": organisation,
+        "organization": organization,
         "product": request.product,
         "version": request.version,
         "request": request.digest,

@@ -43,7 +43,7 @@ class EndReason(StrEnum):
 
     COMMITTED = "committed"
     REJECTED = "rejected"
-    CANCELLED = "cancelled"
+    CANCELED = "cancelled"
     EXPIRED = "expired"
     SUPERSEDED = "superseded"
     VOID = "void"

@@ -38,10 +38,10 @@ class AuthToken(Frozen):
     signature: Hidden[bytes]
 
     @classmethod
-    def make(cls, organisation: str, key: PrivateKey, *, at: datetime) -> Self:
+    def make(cls, organization: str, key: PrivateKey, *, at: datetime) -> Self:
         """Create a token that is valid for ``TOKEN_LIFETIME``, starting at the time ``at``."""
         expires = int((at + TOKEN_LIFETIME).timestamp())
-        return cls(key=key.public.raw, expires=expires, signature=key.sign(_text(organisation, expires)))
+        return cls(key=key.public.raw, expires=expires, signature=key.sign(_text(organization, expires)))
 
     @classmethod
     def read(cls, headers: Sequence[str]) -> Self:
@@ -64,10 +64,10 @@ class AuthToken(Frozen):
         data = self.key + self.expires.to_bytes(_EXPIRY_BYTES) + self.signature
         return _SCHEME + urlsafe_b64encode(data).decode().rstrip("=")
 
-    def check_signed(self, key: PublicKey, organisation: str) -> None:
+    def check_signed(self, key: PublicKey, organization: str) -> None:
         """Raise ``caller.unknown`` unless ``key`` signed this token for the given organization."""
         try:
-            key.verify(self.signature, _text(organisation, self.expires))
+            key.verify(self.signature, _text(organization, self.expires))
         except BadSignatureError:
             # An unknown key causes the same error, so an attacker cannot find out which keys are registered.
             raise QuorumsealError("caller.unknown") from None
@@ -82,5 +82,5 @@ class AuthToken(Frozen):
         return at.timestamp() < self.expires <= (at + MAX_TOKEN_LIFETIME).timestamp()
 
 
-def _text(organisation: str, expires: int) -> bytes:
-    return f"quorumseal-call/v1\n{organisation}\n{expires}\n".encode()
+def _text(organization: str, expires: int) -> bytes:
+    return f"quorumseal-call/v1\n{organization}\n{expires}\n".encode()

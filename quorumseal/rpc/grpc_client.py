@@ -209,7 +209,7 @@ class GrpcTransport:
 def connect(
     address: str,
     certificate_pem: bytes | None,
-    organisation: str,
+    organization: str,
     agent_key: PrivateKey,
     *,
     patience: float = RETRY_SECONDS,
@@ -220,13 +220,13 @@ def connect(
     Args:
         address: One or more ``HOST:PORT`` addresses, separated by commas.
         certificate_pem: The coordinator's pinned certificate, or None to use the system's authorities.
-        organisation: The organization's name.
+        organization: The organization's name.
         agent_key: The key that authenticates the RPCs.
         patience: How many seconds to keep retrying after all addresses have failed once.
         allowance: The limit on the total time spent in RPCs. By default, there is no limit.
     """
     time_budget = allowance or CoordinatorTimeBudget()
-    pool = ChannelPool(address, certificate_pem, organisation, agent_key, patience, time_budget)
+    pool = ChannelPool(address, certificate_pem, organization, agent_key, patience, time_budget)
     return GrpcTransport(pool)
 
 
@@ -235,9 +235,9 @@ def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | Non
 
     Raises ``QuorumsealError`` if the invitation has been used or has expired.
     """
-    address, organisation = invitation.address, invitation.organisation
+    address, organization = invitation.address, invitation.organization
     budget = CoordinatorTimeBudget(COMMAND_SECONDS)
-    transport = connect(address, certificate_pem, organisation, invitation.key, allowance=budget)
+    transport = connect(address, certificate_pem, organization, invitation.key, allowance=budget)
     with closing(transport) as connection:
         return connection.needs_signing_key()
 

@@ -33,7 +33,7 @@ class Invitation(Frozen):
     """An invitation to join an organization. ``str()`` returns the line to send to the invitee."""
 
     name: str
-    organisation: str
+    organization: str
     address: str
     """The coordinator's address as ``HOST:PORT``, or several addresses separated by commas."""
     code: Hidden[bytes] = field(default_factory=lambda: os.urandom(CODE_BYTES))
@@ -43,12 +43,12 @@ class Invitation(Frozen):
 
     def __str__(self) -> str:
         secret = urlsafe_b64encode(self.code + self.fingerprint).decode().rstrip("=")
-        return f"{self.name}@{self.organisation}@{self.address}/{secret}"
+        return f"{self.name}@{self.organization}@{self.address}/{secret}"
 
     @property
     def key(self) -> PrivateKey:
         """The private key with which the invitee authenticates to the coordinator in order to enroll."""
-        text = f"quorumseal-invitation/v1\n{self.organisation}\n{self.name}\n".encode()
+        text = f"quorumseal-invitation/v1\n{self.organization}\n{self.name}\n".encode()
         return Ed25519PrivateKey(sha256(text + self.code).digest())
 
 
@@ -56,12 +56,12 @@ def read_invitation(text: str) -> Invitation:
     """Parse an invitation in canonical form. Errors never quote the text, because it contains a secret."""
     line = text.strip()
     if found := _LINE.fullmatch(line):
-        name, organisation, address, secret = found.groups()
+        name, organization, address, secret = found.groups()
         with suppress(ValueError, QuorumsealError):
             data = urlsafe_b64decode(secret + "=" * (-len(secret) % 4))
             invitation = Invitation(
                 name=check_name(name),
-                organisation=check_name(organisation),
+                organization=check_name(organization),
                 address=",".join(read_addresses(address)),
                 code=data[:CODE_BYTES],
                 fingerprint=data[CODE_BYTES:],

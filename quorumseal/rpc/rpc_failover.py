@@ -72,7 +72,7 @@ class ChannelPool:
         self,
         address: str,
         certificate_pem: bytes | None,
-        organisation: str,
+        organization: str,
         key: PrivateKey | str,
         retry_seconds: float,
         time_budget: CoordinatorTimeBudget,
@@ -82,13 +82,13 @@ class ChannelPool:
         Args:
             address: One or more ``HOST:PORT`` addresses, separated by commas.
             certificate_pem: The coordinator's pinned certificate, or None to use the system's authorities.
-            organisation: The organization's name, which is signed as part of each authentication token.
+            organization: The organization's name, which is signed as part of each authentication token.
             key: The key that signs authentication tokens. A CI job passes its authorization header instead.
             retry_seconds: How many seconds to keep retrying after all addresses have failed once.
             time_budget: The limit on the total time spent in RPCs.
         """
         self._address = address
-        self._organization = organisation
+        self._organization = organization
         self._key = key
         self._retry_seconds = retry_seconds
         _use_one_heap()

@@ -45,10 +45,14 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
     if ceremony_state.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
         # The approval order only delays invitations, so it is safe to invite everybody at once.
         return awaited
-    turns = state.settings.turns
+    approval_order = state.settings.approval_order
     short_roles = {seat.role for seat in seats if seat.awaited and len(seat.signers) < seat.threshold}
-    first = next((index for index, role in enumerate(turns) if role in short_roles), len(turns))
-    return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
+    first = next(
+        (index for index, role in enumerate(approval_order) if role in short_roles), len(approval_order)
+    )
+    return awaited | {
+        role: () for role in approval_order[first + 1 :] if role in awaited and role != approval_order[first]
+    }
 
 
 def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:

@@ -88,11 +88,11 @@ class DecisionNotes(JsonObject):
     reason: Digest | None = None
     renews: Digest | None = None
     """The signer's approval under an earlier policy that this approval repeats without a new review."""
-    organisation: Name | None = None
+    organization: Name | None = None
     product: Name | None = None
     """Standard tools see an approval without its request, so it repeats the organization and the product.
 
-    No rule interprets the ``organisation`` and ``product`` fields.
+    No rule interprets the ``organization`` and ``product`` fields.
     """
 
 

@@ -17,7 +17,7 @@ from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject, Name, hex_format
+from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonName, JsonObject, Name, hex_format
 from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration, Duration
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, files_in, images_in
 from quorumseal.statements.notes import Unreadable, read_notes, require_readable
@@ -28,7 +28,7 @@ _REPOSITORY: Final = (
 _HOST: Final = r"[a-z0-9][a-z0-9.:-]*"
 _NUMBER: Final = r"[1-9][0-9]{0,19}"
 _JOB_FIELD_FORMATS: Final = {
-    "forge": ("github|gitlab", "github or gitlab"),
+    "provider": ("github|gitlab", "github or gitlab"),
     # HTTPS is required because an attacker who could replace the issuer's keys in transit could forge tokens.
     "issuer": (r"(https://[a-z0-9.-]+|http://127\.0\.0\.1)(:\d+)?(/[\w.~-]+)*", "https://gitlab.com"),
     "repository": (_HOST + r"(/[\w.~-]+)+(?<!\.git)", "github.com/acme/widget"),
@@ -83,7 +83,7 @@ class TrustedCiJob(JsonObject):
 
     The coordinator has this signer's key, so agents rely on the job's token instead of the signature.
     """
-    forge: str
+    provider: str
     issuer: str
     repository: str
     repository_id: str
@@ -97,8 +97,7 @@ class TrustedCiJob(JsonObject):
     def check(self) -> None:
         for name, (pattern, example) in _JOB_FIELD_FORMATS.items():
             if not re.fullmatch(pattern, getattr(self, name), re.ASCII):
-                setting = "provider" if name == "forge" else name
-                raise FormatError(f"the {setting} of the CI job for {self.product} must look like {example}")
+                raise FormatError(f"the {name} of the CI job for {self.product} must look like {example}")
 
 
 class CiAccount(JsonObject):
@@ -218,8 +217,8 @@ class PolicySettings(JsonObject):
     deadline: Duration = BusinessDuration(count=3, in_days=True)
     """The default time allowed for a request, if the requester does not specify a deadline."""
     max_extensions: int = 2
-    turns: tuple[Name, ...] = ()
-    """The approval order: roles that are invited one after another. An early approval still counts."""
+    approval_order: tuple[Name, ...] = ()
+    """The roles that are invited one after another. An early approval still counts."""
     veto_window: timedelta = timedelta(minutes=10)
     """How long the coordinator waits for a veto after a break-glass request has reached its quorum."""
     report_within: timedelta = timedelta(days=3)
@@ -229,8 +228,11 @@ class PolicySettings(JsonObject):
     """Obsolete and ignored. It stays readable because every policy that 1.0.0rc1 signed contains it."""
     unblocks: Annotated[frozenset[Digest], Bounds(1)] | None = None
     """The IDs of the keys whose block ends when this policy is adopted. No later policy inherits them."""
-    drill: bool = False
-    """Whether this is a demo organization, in which one person has all the keys."""
+    demo: Annotated[bool, JsonName("drill")] = False
+    """Whether this is a demo organization, in which one person has all the keys.
+
+    The JSON name can never change, because a verifier that looked for another name would accept a demo.
+    """
     sources: Annotated[tuple[SourceRepository, ...], Bounds(1)] | None = None
     holders: KeyShareHolders | None = None
     """The holders of the threshold release key. A policy can have at most one such key."""
@@ -298,6 +300,12 @@ class _BlockLists(JsonObject):
     unblocks: frozenset[Digest] | None = None
 
 
+class _TargetList(JsonObject):
+    """The ``targets`` field of the settings, which verifiers also read from other versions' bundles."""
+
+    targets: tuple[Target, ...]
+
+
 def settings_of(policy: Policy) -> PolicySettings | Unreadable:
     """Return a policy's settings, or ``Unreadable`` if this version cannot read all of them."""
     return read_notes(policy, PolicySettings, if_absent=PolicySettings())
@@ -313,14 +321,24 @@ def published_images(request: Request, policy: Policy) -> list[RequestedImage]:
     Args:
         policy: The policy that the request names, so that every party computes the same references.
     """
-    settings, tag = settings_of(policy), request.version.replace("+", "_")  # A tag cannot contain "+".
-    targets = () if isinstance(settings, Unreadable) else settings.targets_of(request.product)
+    tag = request.version.replace("+", "_")  # A tag cannot contain "+".
+    targets = [target for target in _targets_of(policy) if target.product == request.product]
     published = []
     for image in images_in(request.artifacts):
         locations = sorted({str(target.location) for target in targets if target.staging == image.repository})
         uris = [f"{IMAGE_SCHEME}{location.removeprefix('oci:')}:{tag}" for location in locations]
         published += [RequestedImage(uri=uri, subjects=image.subjects) for uri in uris or [image.uri]]
     return published
+
+
+def _targets_of(policy: Policy) -> tuple[Target, ...]:
+    """Return a policy's targets if they are fully readable, even if its other settings are not."""
+    fields = FieldReader({"targets": (policy.notes or {}).get("targets")})
+    with suppress(QuorumsealError):
+        targets = _TargetList.read(fields).targets
+        fields.require_all_read()
+        return targets
+    return ()
 
 
 def has_readable_settings(policy: Policy) -> bool:

@@ -47,7 +47,7 @@ def plan_times(
         settings: The settings of the active policy.
         at: The time at which the request is signed.
     """
-    latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
+    latest = at + (rule.duration if rule and rule.duration else MAX_OPEN_TIME)
     # If the settings are unreadable, only a hold can be requested, and its rule limits its duration.
     if isinstance(settings, Unreadable):
         return latest if span is None else end_of(span, at, settings), latest

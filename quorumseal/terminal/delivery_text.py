@@ -21,15 +21,15 @@ _TEXTS: Final = {
     DeliveryState.REFUSED: (Severity.WARNING, "delivery refused",
                             "{who} refused to deliver it, and reports that nothing changed"),
     DeliveryState.NEEDS_PUBLISH: (Severity.WAITING, 'waiting for "publish"',
-                                  '{who} is waiting for "quorumseal publish", because {why}'),
+                                  '{who} is waiting for "quorumseal publish", because {reason}'),
     DeliveryState.FAILED: (Severity.WARNING, "retrying delivery",
                            "{who} will try again, because the last attempt did not succeed"),
-    DeliveryState.PAUSED: (Severity.FACT, "delivery paused", "{who} cannot deliver it now, because {why}"),
+    DeliveryState.PAUSED: (Severity.FACT, "delivery paused", "{who} cannot deliver it now, because {reason}"),
     DeliveryState.PENDING: (Severity.WAITING, "delivery pending", "{who} will deliver it"),
     DeliveryState.DELIVERING: (Severity.WAITING, "delivery pending", "{who} reports that it has started"),
     DeliveryState.WITHDRAWN: (Severity.CLAIM, "reported withdrawn", "{who} reported its withdrawal on {at}"),
     DeliveryState.DELIVERED: (Severity.CLAIM, "reported delivered", "{who} reported its delivery on {at}"),
-    DeliveryState.SKIPPED: (Severity.FACT, "", "{who} will not deliver it, because {why}"),
+    DeliveryState.SKIPPED: (Severity.FACT, "", "{who} will not deliver it, because {reason}"),
 }
 """The severity, summary for lists, and description of each state, with the most urgent state first."""
 # fmt: on
@@ -38,8 +38,8 @@ _TEXTS: Final = {
 def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     """Return the severity of a delivery, and a clause such as ``publisher will deliver it``."""
     severity, _, text = _TEXTS[delivery.state]
-    why = REASONS[delivery.reason][1] if delivery.reason else ""
-    text = text.format(who=delivery.publisher, why=why, at=time_text(delivery.at))
+    reason = REASONS[delivery.reason][1] if delivery.reason else ""
+    text = text.format(who=delivery.publisher, reason=reason, at=time_text(delivery.at))
     if delivery.reason is DeliveryReason.WITNESS:
         text += " after a witness cosigns the log"
     return Severity.WARNING if delivery.reason is DeliveryReason.ATTEMPTS else severity, text

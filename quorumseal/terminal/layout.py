@@ -33,7 +33,7 @@ class OutputStyle(Frozen):
     width: int = PLAIN_WIDTH
     color: bool = False
 
-    def mark(self, severity: Severity) -> str:
+    def symbol(self, severity: Severity) -> str:
         """Return the symbol for a severity, in color if color is enabled."""
         return self.tint(*_SYMBOLS[severity])
 

@@ -137,7 +137,7 @@ def draw_next_steps(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> No
     width = max((len(delivery.target) for delivery in record.deliveries), default=0)
     for delivery in record.deliveries:
         severity, text = describe_delivery(delivery)
-        screen.item(delivery.target.ljust(width), text, mark=severity)
+        screen.item(delivery.target.ljust(width), text, severity=severity)
     if commands := next_commands(record, viewer):
         screen.line()
     for label, command in commands:
@@ -160,7 +160,7 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
             map(describe_delivery, record.deliveries)
         ):
             severity = Severity.WARNING
-        screen.item(name.ljust(width), status, mark=severity, indent="")
+        screen.item(name.ljust(width), status, severity=severity, indent="")
         _draw_other_requests(screen, record, viewer, indent=GAP)
 
 
@@ -179,7 +179,7 @@ def draw_approvals(
     empty = "the approver's key was revoked" if request.end_reason is EndReason.COMMITTED else "no approvals"
     for role in request.roles:
         status = "; ".join(_role_status(role, viewer)) or empty
-        screen.item(role.label.ljust(width), status, mark=_role_severity(role, request))
+        screen.item(role.label.ljust(width), status, severity=_role_severity(role, request))
         for approval in role.approvals if with_reasons else ():
             if approval.comment is not None:
                 screen.add(f"Reason given by {approval.signer}", indent=GAP)
@@ -213,7 +213,7 @@ def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
 
 
 def _draw_warning_count(screen: Screen, findings: Sequence[Finding], request: RequestRecord) -> None:
-    if warnings := [finding.mark for finding in findings if finding.is_warning]:
+    if warnings := [finding.severity for finding in findings if finding.is_warning]:
         severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
         advice = f"Discuss {'it' if len(warnings) == 1 else 'them'} with the requester before you approve."
         screen.say(severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}")
@@ -234,8 +234,8 @@ def exceptions_of(request: RequestRecord) -> Iterator[str]:
 def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
     for exception in exceptions_of(request):
         screen.say(Severity.WARNING, exception)
-    if request.action is Action.BREAK_GLASS and request.is_open and request.lasts:
-        duration = duration_text(request.lasts)
+    if request.action is Action.BREAK_GLASS and request.is_open and request.duration:
+        duration = duration_text(request.duration)
         screen.say(
             Severity.WARNING, f"A break-glass release bypasses the regular rule, and is valid for {duration}."
         )
@@ -248,7 +248,9 @@ def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
         who = f"{request.machine_signer}, on behalf of {request.requester},"
     what = "the permanent revocation of" if request.action is Action.REVOKE else "a hold on"
     duration = (
-        f" for {duration_text(request.lasts)}" if request.action is Action.HOLD and request.lasts else ""
+        f" for {duration_text(request.duration)}"
+        if request.action is Action.HOLD and request.duration
+        else ""
     )
     images = [*dict.fromkeys(digest.uri.removeprefix("oci://") for digest in request.files if digest.uri)]
     names = [digest.name for digest in request.files if not digest.uri]
@@ -334,8 +336,8 @@ def event_text(event: TimelineEvent) -> str:
 def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
     """Draw the local computer's findings exactly as ``write_findings`` would record them for signing."""
     for finding in arrange_findings(found):
-        screen.say(finding.mark, visible(finding.says), indent=GAP)
-        for quote in finding.quotes:
+        screen.say(finding.severity, visible(finding.message), indent=GAP)
+        for quote in finding.details:
             screen.quote(_one_line(quote), indent=GAP * 2, max_lines=32)
 
 
@@ -359,10 +361,10 @@ def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: s
 
 def _draw_untrusted_finding(screen: Screen, finding: Finding, *, with_quotes: bool) -> None:
     if finding == MISSING_FINDINGS:
-        screen.say(finding.mark, finding.says, indent=GAP)
+        screen.say(finding.severity, finding.message, indent=GAP)
         return
-    screen.quote(_one_line(finding.says), mark=finding.mark, max_lines=3)
-    for quote in finding.quotes if with_quotes else ():
+    screen.quote(_one_line(finding.message), severity=finding.severity, max_lines=3)
+    for quote in finding.details if with_quotes else ():
         screen.quote(GAP + _one_line(quote), indent=GAP * 2, max_lines=2)
 
 

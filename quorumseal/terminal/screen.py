@@ -36,7 +36,7 @@ class Screen:
     def say(self, severity: Severity, text: str, *, indent: str = "") -> None:
         """Write a message that starts with the symbol for its severity, such as ``✓`` or ``!``."""
         first, *rest = wrap(_printable(text), self._width - len(indent))
-        first_line = f"{indent}{self._style.mark(severity)} {first}"
+        first_line = f"{indent}{self._style.symbol(severity)} {first}"
         self._write([first_line, *(indent + GAP + line for line in rest)])
 
     def add(self, text: str, *, indent: str = "") -> None:
@@ -47,10 +47,10 @@ class Screen:
         """Write an unindented line such as a heading, or an empty line if there is no text."""
         self._write(wrap(_printable(text), self._style.width))
 
-    def item(self, label: str, text: str, *, mark: Severity | None = None, indent: str = GAP) -> None:
+    def item(self, label: str, text: str, *, severity: Severity | None = None, indent: str = GAP) -> None:
         """Write one row of a two-column table. The caller pads all labels to the same width."""
-        lead = indent if mark is None else f"{indent}{self._style.mark(mark)} "
-        taken = len(indent) + (0 if mark is None else len(GAP)) + columns(label) + len(GAP)
+        lead = indent if severity is None else f"{indent}{self._style.symbol(severity)} "
+        taken = len(indent) + (0 if severity is None else len(GAP)) + columns(label) + len(GAP)
         first, *rest = wrap(_printable(text), max(self._style.width - taken, self._width // 3))
         self._write([f"{lead}{_printable(label)}{GAP}{first}", *(" " * taken + line for line in rest)])
 
@@ -59,16 +59,17 @@ class Screen:
         text: str,
         *,
         indent: str = GAP,
-        mark: Severity | None = None,
+        severity: Severity | None = None,
         label: str = "",
         max_lines: int = MAX_QUOTED_LINES,
     ) -> None:
         """Write untrusted text with a ``│`` at the start of each line, truncated after ``max_lines`` lines.
 
         Any ``│`` in the text itself is escaped. Readers can therefore always tell quoted text from
-        Quorumseal's own output. Either a severity ``mark`` or a trusted ``label`` can precede the first line.
+        Quorumseal's own output. Either the symbol of a ``severity`` or a trusted ``label`` can precede the
+        first line.
         """
-        lead = indent + (" " * len(label) if mark is None else GAP)
+        lead = indent + (" " * len(label) if severity is None else GAP)
         width = max(self._style.width - len(lead) - len(_QUOTE_BAR), self._width // 3)
         paragraphs = text[: max_lines * width].strip("\n").split("\n")
         lines = [
@@ -76,7 +77,7 @@ class Screen:
         ]
         if len(lines) > max_lines or len(text) > max_lines * width:
             lines[max_lines:] = ["⟨… more⟩"]
-        first = indent + (label if mark is None else f"{self._style.mark(mark)} ")
+        first = indent + (label if severity is None else f"{self._style.symbol(severity)} ")
         self._write((lead if number else first) + _QUOTE_BAR + line for number, line in enumerate(lines))
 
     def command(self, label: str, command: str) -> None:

@@ -44,7 +44,7 @@ class Viewer(Frozen):
 _END_REASON_TEXTS: Final = {
     EndReason.COMMITTED: "was approved",
     EndReason.REJECTED: "was rejected",
-    EndReason.CANCELLED: "was canceled",
+    EndReason.CANCELED: "was canceled",
     EndReason.EXPIRED: "expired",
     EndReason.SUPERSEDED: "was superseded by another request",
     EndReason.VOID: "was invalidated because a key was blocked or a quota was used up",
@@ -292,5 +292,5 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
             yield "To deliver it now:", "publish", ""
         case PendingAction.REPORT if is_mine:
             yield "To submit the incident report:", "report", " --reason TEXT"
-        case PendingAction.ASK_AGAIN if is_mine:
+        case PendingAction.REQUEST_AGAIN if is_mine:
             yield "To request approval of the same files again:", "request", ""

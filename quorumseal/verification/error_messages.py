@@ -8,22 +8,22 @@ from typing import Final
 from quorumseal.errors import Fact, QuorumsealError, UserFacingError
 from quorumseal.terminal.error_screen import fact_text, fill_row
 
-_DOWNLOAD_AGAIN: Final = "Download the file again. If the error persists, notify {organisation}."
-_REPORT: Final = "Notify {organisation}, because Quorumseal does not produce files with this problem."
-_REPLACE: Final = "Ask {organisation} which version replaces this one."
-_LATEST_STATUS: Final = "Download {organisation}'s latest status.json, and specify it with --status."
+_DOWNLOAD_AGAIN: Final = "Download the file again. If the error persists, notify {organization}."
+_REPORT: Final = "Notify {organization}, because Quorumseal does not produce files with this problem."
+_REPLACE: Final = "Ask {organization} which version replaces this one."
+_LATEST_STATUS: Final = "Download {organization}'s latest status.json, and specify it with --status."
 _OUTAGE: Final = (
     "Try again later, or specify a recent status.json with --status. To verify without that server, add "
-    "--offline. You might then accept a release that {organisation} has revoked."
+    "--offline. You might then accept a release that {organization} has revoked."
 )
 _RATIFIED: Final = (
-    "Check whether {organisation} has published the ratified (fully approved) bundle of this version, which "
+    "Check whether {organization} has published the ratified (fully approved) bundle of this version, which "
     "has no @break-glass in its name, and download it."
 )
 _FULL_APPROVAL: Final = f"{_RATIFIED} If there is none, use another version."
 
 # Each row has an error code, a reason, and a next step. If a code has several rows, the first row whose
-# placeholders can all be filled is used. Callers provide {organisation}, and {document}, which is the file
+# placeholders can all be filled is used. Callers provide {organization}, and {document}, which is the file
 # that was being read.
 # fmt: off
 EXPLANATIONS: Final = (
@@ -35,24 +35,24 @@ EXPLANATIONS: Final = (
      "Correct the file. docs/reference/files.md describes its fields."),
     ("format.malformed", "{document} is damaged ({detail})", _DOWNLOAD_AGAIN),
     ("format.malformed", "{document} is not in the exact format that Quorumseal requires",
-     "Download the file again from {organisation}, and do not let any program reformat it."),
+     "Download the file again from {organization}, and do not let any program reformat it."),
     ("key.malformed", "{document} contains an invalid key", _REPORT),
     ("signature.bad", "{document} contains an invalid signature", _DOWNLOAD_AGAIN),
 
-    ("root.not_pinned", "{document} does not match the root of trust that you have pinned for {organisation}",
-     ("If the release is older than your trust file, download {organisation}'s latest {missing_status}, "
+    ("root.not_pinned", "{document} does not match the root of trust that you have pinned for {organization}",
+     ("If the release is older than your trust file, download {organization}'s latest {missing_status}, "
       "and specify it with --status. Never take a trust file from a mirror.")),
-    ("root.not_pinned", "{document} does not match the root of trust that you have pinned for {organisation}",
+    ("root.not_pinned", "{document} does not match the root of trust that you have pinned for {organization}",
      "Check that both files are from the same organization. Never take a trust file from a mirror."),
     ("root.chain", "the roots of trust and the policy in {document} do not form a chain", _DOWNLOAD_AGAIN),
-    ("root.quorum", "too few of {organisation}'s policy administrators signed the rules in {document}",
+    ("root.quorum", "too few of {organization}'s policy administrators signed the rules in {document}",
      _DOWNLOAD_AGAIN),
     ("policy.invalid", "the policy in {document} is invalid", _REPORT),
     ("policy.too_old", "the policy in {document} is older than your trust file allows", _LATEST_STATUS),
-    ("policy.expired", "{organisation}'s policy expired on {expired}",
-     "Check your clock, or the value of --at. If the time is right, ask {organisation} to renew the policy."),
-    ("policy.fork", "{document} and another of your files show conflicting policies for {organisation}",
-     "Keep all of these files, and notify {organisation} immediately. One policy history is forged."),
+    ("policy.expired", "{organization}'s policy expired on {expired}",
+     "Check your clock, or the value of --at. If the time is right, ask {organization} to renew the policy."),
+    ("policy.fork", "{document} and another of your files show conflicting policies for {organization}",
+     "Keep all of these files, and notify {organization} immediately. One policy history is forged."),
 
     ("statement.signature", "a statement in {document} has no valid signature by its signer",
      _DOWNLOAD_AGAIN),
@@ -62,35 +62,35 @@ EXPLANATIONS: Final = (
     ("ceremony.chain", "log entries in {document} are missing, out of order, or unrelated", _DOWNLOAD_AGAIN),
     ("ceremony.cancelled", "{signers} canceled the release request", _REPORT),
     ("ceremony.vetoed", "{signers} vetoed the release request", _REPORT),
-    ("request.invalid", "{organisation}'s policy does not allow the request in {document}", _REPORT),
+    ("request.invalid", "{organization}'s policy does not allow the request in {document}", _REPORT),
     ("request.expired", "the request expired on {expired}, before witnesses saw its approval", _REPLACE),
     ("quorum.short", "the release has too few approvals for these roles: {roles}", _REPORT),
-    ("log.fork", "{document} and another of your status files show conflicting logs for {organisation}",
-     "Keep both files, and notify {organisation} immediately. One version of the log is forged."),
-    ("log.proof", "{document} has no valid proof of inclusion in {organisation}'s log", _DOWNLOAD_AGAIN),
+    ("log.fork", "{document} and another of your status files show conflicting logs for {organization}",
+     "Keep both files, and notify {organization} immediately. One version of the log is forged."),
+    ("log.proof", "{document} has no valid proof of inclusion in {organization}'s log", _DOWNLOAD_AGAIN),
     ("log.witnesses", "too few witnesses cosigned {document} ({found} of {threshold})", _DOWNLOAD_AGAIN),
 
     ("status.missing", "the server at your trust file's {unavailable} sent no status file", _OUTAGE),
     ("status.stale", "the server at {unavailable} sent no status file, and your copy is too old", _OUTAGE),
     ("status.missing", "your trust file requires a status file, but none was loaded", _LATEST_STATUS),
-    ("status.stale", "{organisation}'s status file, dated {dated}, is too old",
+    ("status.stale", "{organization}'s status file, dated {dated}, is too old",
      _LATEST_STATUS + " Also check your clock, or --at. The time used was {now}."),
-    ("status.signature", "{document} is not signed with {organisation}'s log key", _DOWNLOAD_AGAIN),
+    ("status.signature", "{document} is not signed with {organization}'s log key", _DOWNLOAD_AGAIN),
     ("status.invalid", "{document} does not match the log entry that witnesses cosigned", _DOWNLOAD_AGAIN),
-    ("clock.behind", "a file from {organisation} is dated {dated}, which is in the future",
+    ("clock.behind", "a file from {organization} is dated {dated}, which is in the future",
      "Check your clock, or the value of --at. The time used was {now}."),
 
     ("bundle.missing", "no bundle for it was found in the same directory",
-     ("Download the bundle (PRODUCT@VERSION.quorumseal.json) from {organisation} into that directory. If the "
+     ("Download the bundle (PRODUCT@VERSION.quorumseal.json) from {organization} into that directory. If the "
       "bundle is elsewhere, or inside a directory that you are verifying, specify it with --bundle.")),
     ("usage.bundles", "The directory has too many bundles to search", "Specify the bundle with --bundle."),
     ("artifact.other",
-     ("{path} does not match the file that {organisation} approved for {release}. "
+     ("{path} does not match the file that {organization} approved for {release}. "
       "Its SHA-256 hash is {found:.12}…, but the approved hash is {approved:.12}…"),
-     "Download the file again. If it still does not match, notify {organisation}."),
+     "Download the file again. If it still does not match, notify {organization}."),
     ("artifact.other", "{path} is not part of {release}",
      "Leave that file out, or download the bundle of the release that it belongs to."),
-    ("artifact.renamed", "{organisation} approved {path} under a different name, as {name} in {release}",
+    ("artifact.renamed", "{organization} approved {path} under a different name, as {name} in {release}",
      "If you renamed the file yourself, add --renamed."),
     ("artifact.missing", "part of {release} is missing: {names}",
      "Download the missing files. To verify only some of the files, specify them individually."),
@@ -99,22 +99,22 @@ EXPLANATIONS: Final = (
      "If you renamed the bundle yourself, add --renamed."),
     ("release.other", "{document} is for a {action} of {release}, but you expected {wanted}",
      "Download the files and the bundle of the release that you want."),
-    ("release.unlisted", "{organisation}'s status file does not confirm the release in {document}",
-     ("Try the latest status.json. If the error persists, ask {organisation} whether it has retired this "
+    ("release.unlisted", "{organization}'s status file does not confirm the release in {document}",
+     ("Try the latest status.json. If the error persists, ask {organization} whether it has retired this "
       "release. If it has not, the bundle may be forged.")),
-    ("release.revoked", "it matches the version or contents of {release}, which {organisation} has revoked",
+    ("release.revoked", "it matches the version or contents of {release}, which {organization} has revoked",
      _REPLACE),
-    ("release.revoked_key", "its proof depends on a signer's or witness's key that {organisation} revoked",
-     "Ask {organisation} to approve this version again, or which version replaces it."),
+    ("release.revoked_key", "its proof depends on a signer's or witness's key that {organization} revoked",
+     "Ask {organization} to approve this version again, or which version replaces it."),
     ("release.not_post_quantum",
      "your trust file requires a post-quantum proof, but the release key {release_key} is classical",
      "Verify the files that were approved, without platform signatures and without --platform-signed."),
     ("release.not_post_quantum", "a post-quantum proof is required, but {document} depends on classical keys",
-     ("Ask {organisation} whether it has moved to hybrid keys. If it has, ask for a new trust file and "
+     ("Ask {organization} whether it has moved to hybrid keys. If it has, ask for a new trust file and "
       "status file, and for new approvals of older releases.")),
     ("release.held",
-     "it matches the version or contents of {release}, which {organisation} has put on hold until {until}",
-     "Ask {organisation} for the reason, or verify again later with the latest status.json."),
+     "it matches the version or contents of {release}, which {organization} has put on hold until {until}",
+     "Ask {organization} for the reason, or verify again later with the latest status.json."),
     ("release.lapsed", "its emergency (break-glass) approval expired on {until}", _FULL_APPROVAL),
     ("release.lapsed", "its emergency (break-glass) approval is not valid under the latest policy",
      _FULL_APPROVAL),

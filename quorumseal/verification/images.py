@@ -45,7 +45,7 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
     digest = repository.fetch_manifest(reference.tag_or_digest).digest
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
     if options.bundle is not None:
-        with explaining(organisation=context.trust.organisation, document=options.bundle):
+        with explaining(organization=context.trust.organization, document=options.bundle):
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
     error: UserFacingError = ImageError(
         "bundle.missing",
@@ -74,7 +74,7 @@ def _verify_with_bundle(
         allow_break_glass=options.allow_break_glass,
     )
     with explaining(
-        organisation=context.trust.organisation,
+        organization=context.trust.organization,
         **context.hints,
         document=options.bundle or "bundle",
         kind="a bundle",

@@ -114,7 +114,7 @@ def update_trust(
     trust = replace(before, post_quantum_required=True) if require_post_quantum else before
     offered = open_status_file(data, name, trust)
     saved, saved_path = read_saved_status(trust_path, trust), saved_status_path(trust_path)
-    with explaining(organisation=trust.organisation, document=name, kept=saved_path, now=at):
+    with explaining(organization=trust.organization, document=name, kept=saved_path, now=at):
         check_fresh(offered, trust, at=at)
         require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
         # Otherwise, a forged successor of a classical root could become the pin, and pass as post-quantum.
@@ -163,7 +163,7 @@ def _get_status(path: str | None, trust: TrustFile) -> bytes:
     if path is not None:
         return read_status_bytes(path, trust)
     if trust.status_url is None:
-        next_step = f"Download {trust.organisation}'s latest status.json, and specify it with --status."
+        next_step = f"Download {trust.organization}'s latest status.json, and specify it with --status."
         raise UserFacingError("usage.arguments", "Your trust file has no status_url", next_step)
     return fetch_status(trust.status_url, trust)
 
@@ -187,20 +187,20 @@ def _describe_omitted(update: TrustUpdate) -> tuple[str, ...]:
         problem = (
             f"The newest status file omits {update.forgotten} more revocations than your trust file can hold"
         )
-        return (f"{problem}, and they no longer apply. Notify {update.after.organisation} immediately.",)
+        return (f"{problem}, and they no longer apply. Notify {update.after.organization} immediately.",)
     added = set(update.after.revocations or ()).difference(update.before.revocations or ())
     revoked = sorted(f"{lost.product} {lost.version}" for outcome in added if (lost := outcome.revocation))
     if not revoked:
         return ()
     releases = revoked[0] + (f" and {len(revoked) - 1} more" if revoked[1:] else "")
-    advice = f"Your trust file now lists it, so it still applies. Notify {update.after.organisation}."
+    advice = f"Your trust file now lists it, so it still applies. Notify {update.after.organization}."
     return (f"The newest status file omits a revocation that you have seen ({releases}). {advice}",)
 
 
 def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
-    screen, status, organisation = Screen(sys.stdout), update.status, update.after.organisation
+    screen, status, organization = Screen(sys.stdout), update.status, update.after.organization
     verb = "already pins" if update.after == update.before else "now pins"
-    headline = f"{shell_quote(path)} {verb} this root of trust and policy for {organisation}:"
+    headline = f"{shell_quote(path)} {verb} this root of trust and policy for {organization}:"
     screen.say(Severity.PROVED, headline)
     screen.facts([("root", status.policy.root), ("policy", status.policy.digest)])
     if update.after.post_quantum_required:
@@ -211,7 +211,7 @@ def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, a
     )
     for warning in warnings:
         screen.say(Severity.WARNING, warning)
-    advice = f"Compare both digests with a second source at {organisation}."
+    advice = f"Compare both digests with a second source at {organization}."
     screen.say(Severity.UNKNOWN, f"Quorumseal cannot confirm that other users see the same policy. {advice}")
 
 

@@ -23,22 +23,22 @@ from quorumseal.verification.verify import describe_paths
 
 def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[str]) -> None:
     """Show which release the files belong to, who approved it, and any waived checks or renamed files."""
-    release, organisation = verified.release, verified.trust_context.trust.organisation
+    release, organization = verified.release, verified.trust_context.trust.organization
     what = f"{describe_paths(paths)} is" if len(paths) == 1 else f"{len(verified.files):,} files are from"
     what, day = f"{what} {verified.product} {verified.version}", day_text(release.commit.entry.at)
     if until := verified.provisional_until:
         screen.say(
             Severity.WARNING,
-            f"{what}, which has only an emergency (break-glass) approval from {organisation}. "
+            f"{what}, which has only an emergency (break-glass) approval from {organization}. "
             f"The approval was given on {day} and expires on {time_text(until)}.",
         )
     elif signed_files := verified.platform_signed:
-        source = f"according to {organisation}'s release key"
+        source = f"according to {organization}'s release key"
         screen.say(Severity.WARNING, f"{what} with platform signatures added, {source}.")
         screen.add(f"Only that key vouches for {fact_text('files', signed_files)}.")
-        screen.say(Severity.PROVED, f"{organisation} approved the unsigned files on {day}.")
+        screen.say(Severity.PROVED, f"{organization} approved the unsigned files on {day}.")
     else:
-        screen.say(Severity.PROVED, f"Verified: {what}, approved by {organisation} on {day}.")
+        screen.say(Severity.PROVED, f"Verified: {what}, approved by {organization} on {day}.")
 
     def person(name: str) -> str:
         return f"{name} (by passkey)" if name in release.tally.by_passkey else name
@@ -102,9 +102,9 @@ def revocations_line(context: TrustContext, *, at: datetime) -> tuple[Severity, 
     coordinator signed the status file. A status file that is not fresh is reported as inconclusive,
     because anyone can replay an old status file.
     """
-    status, organisation = context.status, context.trust.organisation
+    status, organization = context.status, context.trust.organization
     until = context.revocations_until(at)
-    next_step = f"To check, download {organisation}'s latest status.json and specify it with --status."
+    next_step = f"To check, download {organization}'s latest status.json and specify it with --status."
     if status is None or until is None:
         return Severity.UNKNOWN, f"It is unknown whether this release has been revoked. {next_step}"
     when = f"{time_text(until)} ({distance_text(until, at=at)})"
@@ -112,7 +112,7 @@ def revocations_line(context: TrustContext, *, at: datetime) -> tuple[Severity, 
         check_fresh(status, context.trust, at=at)
     except QuorumsealError:
         return Severity.UNKNOWN, f"It is unknown whether this release was revoked after {when}. {next_step}"
-    return Severity.FACT, f"Not revoked as of {when}, according to {organisation}'s status file."
+    return Severity.FACT, f"Not revoked as of {when}, according to {organization}'s status file."
 
 
 def verified_json(verified: VerificationResult) -> dict[str, object]:

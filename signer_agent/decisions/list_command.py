@@ -42,7 +42,7 @@ _EMERGENCY_TIME: Final = timedelta(days=21)
 class _Duty(NamedTuple):
     """A sentence about something that the user needs to do, and the label and arguments of its command."""
 
-    says: str
+    message: str
     label: str
     arguments: str
 
@@ -150,11 +150,11 @@ def _duties(
         release = ReleaseId(record.product, record.version)
         own = {step.action for step in record.next_steps if context.name in step.signers}
         if PendingAction.REPORT in own:
-            says = f"The break-glass release of {release} needs an incident report."
-            yield _Duty(says, "To submit the incident report:", f"report {release.argument} --reason TEXT")
+            message = f"The break-glass release of {release} needs an incident report."
+            yield _Duty(message, "To submit the incident report:", f"report {release.argument} --reason TEXT")
         if PendingAction.RATIFY in own:
-            says = ratification_text(record) or f"The break-glass release of {release} expired unratified."
-            yield _Duty(says, "To request the ratification:", f"request {release.argument}")
+            message = ratification_text(record) or f"The break-glass release of {release} expired unratified."
+            yield _Duty(message, "To request the ratification:", f"request {release.argument}")
 
 
 def _draw(
@@ -168,7 +168,7 @@ def _draw(
 ) -> None:
     screen, mine = context.screen, [record for record in records if record.awaits(context.name)]
     for duty in reversed(duties):
-        screen.say(Severity.WAITING, duty.says)
+        screen.say(Severity.WAITING, duty.message)
     if to_resume:
         screen.say(Severity.WAITING, f"A policy change interrupted {to_resume:,} of your requests.")
     if to_renew:

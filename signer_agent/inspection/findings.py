@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates and merges findings, and passes them from a sandboxed process to its parent.
 
-A finding starts with all of its quotes. Before findings are signed, ``merge_findings`` reduces them to one
+A finding starts with all of its details. Before findings are signed, ``merge_findings`` reduces them to one
 for each code. Other people read the signed text, so it must never say "you" or "this computer."
 """
 
@@ -12,12 +12,14 @@ from unicodedata import normalize
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.record.finding_types import MAX_FINDING_CHARS, MAX_QUOTES, Finding
+from quorumseal.record.finding_types import MAX_DETAILS, MAX_FINDING_CHARS, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 
 NOT_ASSESSED: Final = Finding(
-    code="not-judged", mark=Severity.UNKNOWN, says="Quorumseal does not assess whether the code is safe"
+    code="not-judged",
+    severity=Severity.UNKNOWN,
+    message="Quorumseal does not assess whether the code is safe",
 )
 """The best possible verdict. A release is never declared safe, because an attacker can keep adjusting it
 until it causes no findings."""
@@ -25,29 +27,29 @@ _MAX_TEXT_CHARS: Final = 2_000
 _ROOM_FOR_COUNTS: Final = 60
 
 
-def critical(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+def critical(code: str, message: str, details: Iterable[str] = ()) -> Finding:
     """Return a critical finding, which is the most severe kind."""
-    return Finding(code=code, mark=Severity.CRITICAL, says=says, quotes=tuple(quotes))
+    return Finding(code=code, severity=Severity.CRITICAL, message=message, details=tuple(details))
 
 
-def warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+def warning(code: str, message: str, details: Iterable[str] = ()) -> Finding:
     """Return a warning, which an approver must accept in order to approve."""
-    return Finding(code=code, mark=Severity.WARNING, says=says, quotes=tuple(quotes))
+    return Finding(code=code, severity=Severity.WARNING, message=message, details=tuple(details))
 
 
-def claim(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+def claim(code: str, message: str, details: Iterable[str] = ()) -> Finding:
     """Return a finding that repeats someone's claim without verifying it."""
-    return Finding(code=code, mark=Severity.CLAIM, says=says, quotes=tuple(quotes))
+    return Finding(code=code, severity=Severity.CLAIM, message=message, details=tuple(details))
 
 
-def fact(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+def fact(code: str, message: str, details: Iterable[str] = ()) -> Finding:
     """Return an informational finding."""
-    return Finding(code=code, mark=Severity.FACT, says=says, quotes=tuple(quotes))
+    return Finding(code=code, severity=Severity.FACT, message=message, details=tuple(details))
 
 
 def label_finding(finding: Finding, where: str) -> Finding:
-    """Return the finding with its quotes prefixed by ``where``, the name of an artifact."""
-    return replace(finding, quotes=tuple(f"{where}: {quote}" for quote in finding.quotes) or (where,))
+    """Return the finding with its details prefixed by ``where``, the name of an artifact."""
+    return replace(finding, details=tuple(f"{where}: {quote}" for quote in finding.details) or (where,))
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
@@ -56,20 +58,20 @@ def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
     Merging prevents an attacker from displacing an important finding with a flood of similar ones.
     """
     by_code = dict[str, list[Finding]]()
-    for finding in sorted(findings, key=lambda finding: finding.mark.rank):
+    for finding in sorted(findings, key=lambda finding: finding.severity.rank):
         by_code.setdefault(finding.code, []).append(finding)
     return [_merge(same_code) for same_code in by_code.values()]
 
 
 def _merge(same_code: list[Finding]) -> Finding:
     worst = same_code[0]
-    same_text = (finding for finding in same_code if finding.says == worst.says)
-    quotes = [*dict.fromkeys(quote for finding in same_text for quote in finding.quotes)]
-    others = len({finding.says for finding in same_code}) - 1
-    counts = f" ({MAX_QUOTES} of {len(quotes):,} shown)" if len(quotes) > MAX_QUOTES else ""
+    same_text = (finding for finding in same_code if finding.message == worst.message)
+    details = [*dict.fromkeys(quote for finding in same_text for quote in finding.details)]
+    others = len({finding.message for finding in same_code}) - 1
+    counts = f" ({MAX_DETAILS} of {len(details):,} shown)" if len(details) > MAX_DETAILS else ""
     counts += f" ({count_text(others, 'similar finding')} not shown)" if others else ""
-    says = worst.says[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.says
-    return replace(worst, says=_clean(says), quotes=tuple(map(_clean, quotes[:MAX_QUOTES])))
+    message = worst.message[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.message
+    return replace(worst, message=_clean(message), details=tuple(map(_clean, details[:MAX_DETAILS])))
 
 
 def _clean(text: str) -> str:
@@ -79,7 +81,7 @@ def _clean(text: str) -> str:
 
 def write_answer(findings: Iterable[Finding], **lists: Iterable[str]) -> bytes:
     """Encode findings and named lists of strings as the output of a sandboxed process."""
-    rows = [[finding.code, finding.mark, finding.says, *finding.quotes] for finding in findings]
+    rows = [[finding.code, finding.severity, finding.message, *finding.details] for finding in findings]
     return json.dumps([rows, {name: sorted(texts) for name, texts in lists.items()}]).encode()
 
 
@@ -95,13 +97,16 @@ def read_answer(answer: bytes) -> tuple[list[Finding], dict[str, list[str]]]:
         rows, lists = json.loads(answer)
         findings = [
             Finding(
-                code=check_name(code), mark=Severity(mark), says=str(says), quotes=tuple(map(str, quotes))
+                code=check_name(code),
+                severity=Severity(severity),
+                message=str(message),
+                details=tuple(map(str, details)),
             )
-            for code, mark, says, *quotes in rows
+            for code, severity, message, *details in rows
         ]
         texts = {name: [str(item) for item in listed] for name, listed in lists.items()}
     except Exception as error:
         raise ValueError("the output of the sandboxed process is malformed") from error
-    if any(finding.mark in (Severity.PROVED, Severity.WAITING) for finding in findings):
+    if any(finding.severity in (Severity.PROVED, Severity.WAITING) for finding in findings):
         raise ValueError("the output of the sandboxed process claims that a finding is verified")
     return findings, texts

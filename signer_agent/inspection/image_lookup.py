@@ -65,12 +65,12 @@ class ImageLookupFailure(JsonObject):
 
 
 class ImageDescription(JsonObject):
-    """The result of looking up one image. If the lookup failed, ``trouble`` holds the error."""
+    """The result of looking up one image. If the lookup failed, ``failure`` holds the error."""
 
     artifacts: tuple[Subject, ...] = ()
     """The image itself, followed by one artifact for each of its platforms."""
     findings: tuple[Finding, ...] = ()
-    trouble: ImageLookupFailure | None = None
+    failure: ImageLookupFailure | None = None
 
 
 class ImageDescriptions(Document):
@@ -92,4 +92,4 @@ def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
     reason = "The process that looks up images failed or timed out"
     next_step = "Try again. If the problem persists, reinstall Quorumseal."
     failure = ImageLookupFailure(code="add_on.failed", reason=reason, next_step=next_step)
-    return (ImageDescription(trouble=failure),) * len(queries)
+    return (ImageDescription(failure=failure),) * len(queries)

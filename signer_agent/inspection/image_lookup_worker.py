@@ -20,7 +20,7 @@ from quorumseal.oci.image import describe_image, inspect_image, requested_image
 from quorumseal.oci.reference import ImageReference, read_reference
 from quorumseal.oci.registry import Allowlist, Repository
 from quorumseal.proofs.strict_json.values import check_artifact_name
-from quorumseal.record.finding_types import MAX_QUOTES, Finding, arrange_findings
+from quorumseal.record.finding_types import MAX_DETAILS, Finding, arrange_findings
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.image_lookup import (
     MAX_DESCRIPTION_SECONDS,
@@ -32,7 +32,7 @@ from signer_agent.inspection.image_lookup import (
 )
 
 _MAX_SECONDS_PER_IMAGE: Final = 10.0
-_MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
+_MAX_LINES_PER_PLATFORM: Final = 4 * MAX_DETAILS
 
 
 def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
@@ -54,7 +54,7 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
             yield _describe(reference, allowlist, query.name or name, query.before, seconds)
         except ImageError as error:
             failure = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
-            yield ImageDescription(trouble=failure)
+            yield ImageDescription(failure=failure)
 
 
 def _describe(
@@ -78,10 +78,10 @@ def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Findin
     for heading, lines in describe_image(image, earlier):
         if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
             lines[-more:] = [f"and {more} more"]
-        for start in range(0, len(lines) or 1, MAX_QUOTES):
+        for start in range(0, len(lines) or 1, MAX_DETAILS):
             summary = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
-            quotes = tuple(lines[start : start + MAX_QUOTES])
-            yield Finding(code="image", mark=Severity.FACT, says=summary, quotes=quotes)
+            details = tuple(lines[start : start + MAX_DETAILS])
+            yield Finding(code="image", severity=Severity.FACT, message=summary, details=details)
 
 
 def main() -> None:

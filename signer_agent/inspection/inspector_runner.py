@@ -52,7 +52,7 @@ class Baseline(JsonObject):
     """The release to compare with, which is the latest fully approved release that is still valid."""
 
     version: str
-    asked_at: datetime
+    requested_at: datetime
     artifacts: tuple[LocalFile, ...]
     evidence: tuple[LocalFile, ...] = ()
 
@@ -100,13 +100,13 @@ class InspectionResult(JsonObject):
     """The checks that the inspector decides and that failed. A signer cannot override them with --check."""
 
     @classmethod
-    def unanswered(cls, says: str) -> "InspectionResult":
+    def unanswered(cls, message: str) -> "InspectionResult":
         """Return the result for an inspector that did not respond: a critical finding and failed checks.
 
         This is the worst result that the inspector could have returned, so an attacker gains nothing by
         crafting a file that crashes or stalls the inspector.
         """
-        finding = Finding(code=INSPECTOR_FAILED, mark=Severity.CRITICAL, says=says)
+        finding = Finding(code=INSPECTOR_FAILED, severity=Severity.CRITICAL, message=message)
         return cls(findings=(finding,), failed=INSPECTED_CHECKS)
 
 

@@ -58,11 +58,11 @@ def list_sandbox_findings() -> list[Finding]:
     """Return a finding if untrusted files are read with less protection than is normal for this system."""
     if sys.platform != "win32" and not SANDBOX_NOTICE and not can_set_up_sandbox():
         if not find_allowed_calls()[1]:
-            says = "Files were read without a seccomp sandbox, which requires Linux on x86-64 or arm64"
-            return [Finding(code="no-sandbox", mark=Severity.UNKNOWN, says=says)]
-        says = (
+            message = "Files were read without a seccomp sandbox, which requires Linux on x86-64 or arm64"
+            return [Finding(code="no-sandbox", severity=Severity.UNKNOWN, message=message)]
+        message = (
             "The sandbox could not be set up, so files were read without it. "
             "Allow seccomp filters, or review the release on another computer"
         )
-        return [Finding(code="no-sandbox", mark=Severity.WARNING, says=says)]
+        return [Finding(code="no-sandbox", severity=Severity.WARNING, message=message)]
     return []

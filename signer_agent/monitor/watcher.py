@@ -135,7 +135,7 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
     Returns:
         The errors for individual recipients, if the message reached at least one other recipient.
     """
-    organization, (kind, noun) = state.root.organisation, _KINDS[findings[0].severity]
+    organization, (kind, noun) = state.root.organization, _KINDS[findings[0].severity]
     lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
     lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
     subject = f"Registry monitor: {count_text(len(findings), noun)}"
@@ -146,7 +146,7 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
     for names in groups:
         message = Message(
             id=fingerprint_of(about, names),
-            organisation=organization,
+            organization=organization,
             release=None,
             notification=notification,
             to=names,

@@ -164,7 +164,7 @@ def _invite(agent: Agent, name: str) -> Invitation:
     certificate = settings.read_certificate()
     return Invitation(
         name=name,
-        organisation=settings.organisation,
+        organization=settings.organization,
         address=settings.coordinator,
         fingerprint=certificate_fingerprint(certificate) if certificate else b"",
     )

@@ -58,7 +58,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     home, file = AgentHome.find(options.home), shell_quote(options.file)
     config = read_policy_file(options.file)
-    if home.has_joined and home.read_trust() and home.read_settings().organisation == config.organisation:
+    if home.has_joined and home.read_trust() and home.read_settings().organization == config.organization:
         with open_agent(options) as agent:
             _check_change(agent, options.file, options.shipped, as_json=options.json)
     else:
@@ -79,7 +79,7 @@ def _check_change(agent: Agent, path: str, lists: list[str], *, as_json: bool) -
         warnings += [f"{size.reason}."] if (size := find_size_warning(context.state)) else []
         print_json({"done": True, "differences": differences, "warnings": warnings, "notes": notes})
         return
-    screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organisation}.")
+    screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organization}.")
     draw_review(screen, review, if_unchanged="There are no changes.")
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     draw_marked(screen, Severity.FACT, notes)
@@ -100,8 +100,8 @@ def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> No
         print_json({"done": True, "description": lines, "warnings": warnings, "notes": notes})
         return
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, f"{file} can be used to create the organization {config.organisation}.")
+    screen.say(Severity.FACT, f"{file} can be used to create the organization {config.organization}.")
     screen.facts(lines)
     draw_marked(screen, Severity.WARNING, warnings)
     draw_marked(screen, Severity.FACT, notes)
-    screen.command("To create it:", f"quorumseal coordinator init {config.organisation} --policy {file}")
+    screen.command("To create it:", f"quorumseal coordinator init {config.organization} --policy {file}")

@@ -187,8 +187,8 @@ def draft_checked(
     agent: Agent, config: PolicyConfig, options: PolicyEditOptions, context: PolicyContext
 ) -> Proposal:
     """Draft a proposal, and apply the same checks to it that the other administrators will apply."""
-    if config.organisation != (joined := context.state.root.organisation):
-        reason = f"The policy file is for {config.organisation}, but you are a member of {joined}"
+    if config.organization != (joined := context.state.root.organization):
+        reason = f"The policy file is for {config.organization}, but you are a member of {joined}"
         command = agent.home.command("policy show --toml")
         raise UserFacingError("policy.mistake", reason, "To print your current policy, run:", command=command)
     enrollments = proposals.open_enrollments(agent.transport.get_pending(), context.state)
@@ -227,7 +227,7 @@ def _propose(
 def _propose_new_log(agent: Agent, options: Options) -> None:
     context, before, at = proposals.read_policy_context(agent), options.retire_before, now()
     retired = select_retired(context, before, set(options.keep)) if before else set()
-    origin = f"{context.state.root.organisation}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
+    origin = f"{context.state.root.organization}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
     proposal = draft_new_log(context, retired, origin=origin, at=at)
     check_change(proposal, context, at=at)
     proposals.show_and_sign(agent, proposal, context, since=None, yes=options.yes, as_json=options.json)

@@ -44,8 +44,8 @@ def prepare_home(
         The signing key, if this call selected or created one.
     """
     earlier, directory = home.read_settings() if home.has_joined else None, shell_quote(str(home.directory))
-    if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
-        reason = f"{directory} is already the agent home of {earlier.name} at {earlier.organisation}"
+    if earlier and (earlier.organization, earlier.name) != (invitation.organization, invitation.name):
+        reason = f"{directory} is already the agent home of {earlier.name} at {earlier.organization}"
         raise UserFacingError("usage.home", reason, "Specify a different directory with --home.")
     has_root = home.read_trust() is not None and not is_air_gapped
     if choice.is_new and has_root and not _is_enrolled_by(home, invitation):
@@ -59,7 +59,7 @@ def prepare_home(
     home.make_directory()
     settings = earlier or AgentSettings(
         name=invitation.name,
-        organisation=invitation.organisation,
+        organization=invitation.organization,
         coordinator="",
         agent_key=home.directory / "agent.key",
     )
@@ -85,7 +85,7 @@ def enroll(agent: Agent, invitation: Invitation) -> None:
         return
     signing = [agent.open_signing_key()] if settings.key else []
     enrollment = Enrollment(
-        organisation=settings.organisation,
+        organization=settings.organization,
         name=settings.name,
         key=Key.of(signing[0].public) if signing else None,
         agent_key=Key.of(agent.agent_key.public),

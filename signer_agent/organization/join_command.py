@@ -182,7 +182,7 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
         label = 'To continue, bring back the file from a colleague\'s "quorumseal fetch --log", and run:'
         screen.command(label, agent.home.command("join --from FILE --out FILE"))
     else:
-        waiting_text = f"{agent.settings.organisation} is waiting for {confirmation.waits_for}."
+        waiting_text = f"{agent.settings.organization} is waiting for {confirmation.waits_for}."
         screen.say(Severity.WAITING, waiting_text)
         screen.command("To continue later:", agent.home.command("join"))
 
@@ -193,7 +193,7 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
         code = format_log_verification_code(state)
         print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code})
     elif settings.key is None:
-        screen.say(Severity.PROVED, f"You joined {settings.organisation} with read-only access to its log.")
+        screen.say(Severity.PROVED, f"You joined {settings.organization} with read-only access to its log.")
         _draw_beginning(agent, screen)
         screen.command("To verify the log:", home.command("audit check"))
     elif is_listed:
@@ -210,7 +210,7 @@ def _draw_beginning(agent: Agent, screen: Screen) -> None:
 def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     release_rules = (rule for rule in state.policy.rules if rule.action is Action.RELEASE)
     product = min(product for rule in release_rules for product in rule.products)
-    organization, name = state.root.organisation, agent.settings.name
+    organization, name = state.root.organization, agent.settings.name
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
     _draw_beginning(agent, screen)
     screen.line()
@@ -236,7 +236,7 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
 
 def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
-    name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organisation
+    name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organization
     screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your keys yet.")
     _draw_beginning(agent, screen)
     screen.line(f"That change must be signed by {root_text(state.root)}. Read these fingerprints to them:")
@@ -259,7 +259,7 @@ def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None
 def _own_json(agent: Agent) -> dict[str, object]:
     *signing, agent_key = map(fingerprint, own_keys(agent))
     return {
-        "organization": agent.settings.organisation,
+        "organization": agent.settings.organization,
         "name": agent.settings.name,
         "home": str(agent.home.directory),
         "key": signing[0] if signing else None,

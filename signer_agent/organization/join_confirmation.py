@@ -128,7 +128,7 @@ class JoinConfirmation:
             reason = "The coordinator now proposes a different first policy from the one that you were shown"
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
             raise UserFacingError("join.changed", reason, next_step)
-        root = check_first_policy(proposal, settings.organisation, settings.name, own_keys(agent), at=now())
+        root = check_first_policy(proposal, settings.organization, settings.name, own_keys(agent), at=now())
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
             self._confirm_first_policy(root, policy, signs=signs)
@@ -141,7 +141,7 @@ class JoinConfirmation:
     def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:
         screen, name = self._screen, self._agent.settings.name
         others = names_text(signer.name for signer in policy.signers if signer.keys and signer.name != name)
-        question = f"Create the organization {root.organisation} with {others}?"
+        question = f"Create the organization {root.organization} with {others}?"
         screen.say(Severity.WAITING, f"{question} This policy expires on {expiry_text(policy.expires)}.")
         draw_policy(screen, root, policy, at=now())
         text = f"The policy lists your keys, and no others, under the name {name}."
@@ -162,9 +162,9 @@ class JoinConfirmation:
 
     def _pin(self, state: LogState) -> None:
         """Pin the first root of trust. The verification code covers it through a chain of digests."""
-        organisation, first_root = self._agent.settings.organisation, state.signed.root_digests[0]
-        if state.root.organisation != organisation:
-            reason = f"This coordinator serves the log of {state.root.organisation}, not of {organisation}"
+        organization, first_root = self._agent.settings.organization, state.signed.root_digests[0]
+        if state.root.organization != organization:
+            reason = f"This coordinator serves the log of {state.root.organization}, not of {organization}"
             next_step = "Ask the coordinator's operator for a new invitation."
             raise UserFacingError("join.other", reason, next_step)
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
@@ -172,7 +172,7 @@ class JoinConfirmation:
         elif self._code is not None:
             check_any_code(self._code, self._agent)
         trust = TrustFile(
-            organisation=organisation,
+            organization=organization,
             root=first_root,
             status_required=False,
             max_signed_age=timedelta(days=7),
@@ -189,7 +189,7 @@ class JoinConfirmation:
             )
         check_size(state.root, state.policy)
         screen, name, expiry = self._screen, self._agent.settings.name, expiry_text(state.policy.expires)
-        screen.say(Severity.WAITING, f"Join {state.root.organisation}? Its policy expires on {expiry}.")
+        screen.say(Severity.WAITING, f"Join {state.root.organization}? Its policy expires on {expiry}.")
         draw_policy(screen, state.root, state.policy, at=now())
         other_keys = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))
         if any(key.id not in state.blocked for key in other_keys):

@@ -111,7 +111,7 @@ def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enr
     for envelope in pending.enrollments:
         with suppress(QuorumsealError):
             found.append(open_enrollment(envelope))
-    return [enrollment for enrollment in found if enrollment.organisation == state.root.organisation]
+    return [enrollment for enrollment in found if enrollment.organization == state.root.organization]
 
 
 def name_of(proposal: Proposal) -> str:
@@ -183,7 +183,7 @@ def show_and_sign(
     )
     theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since
     review = review_change(proposal, context, since=theft, at=now())
-    question = f"Sign this change to {state.root.organisation}'s policy?"
+    question = f"Sign this change to {state.root.organization}'s policy?"
     if review.signed_by:
         question += (
             f" {all_of(review.signed_by)} {'have' if review.signed_by[1:] else 'has'} already signed it."

@@ -124,7 +124,7 @@ def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, 
     settings, source = replace(agent.settings, agent_key=agent_file), chosen.source
     keys = [chosen.made or unlock_key(source, settings.passphrase_file), open_unencrypted_key(agent_file)]
     enrollment = Enrollment(
-        organisation=settings.organisation,
+        organization=settings.organization,
         name=settings.name,
         key=Key.of(keys[0].public),
         agent_key=Key.of(keys[1].public),

@@ -32,7 +32,7 @@ from signer_agent.replica.errors import explain
 from signer_agent.signing.pending_proposals import open_proposals
 
 _MAX_SHOWN_CHARS: Final = 2000
-"""How much text the lines with one mark may have before they are summarized. Names can be very long."""
+"""How much text the lines with one severity may have before they are summarized. Names can be very long."""
 _CHANGES: Final = {
     (None, Label.KEPT): (Severity.WARNING, "Allow without approval (kept)"),
     (Label.BAD, Label.KEPT): (Severity.WARNING, "Allow a known incident (bad becomes kept)"),
@@ -41,7 +41,7 @@ _CHANGES: Final = {
     (Label.KEPT, Label.BAD): (Severity.FACT, "Acknowledge an incident (kept becomes bad)"),
     (Label.KEPT, None): (Severity.FACT, "Stop allowing (kept is removed)"),
 }
-"""The mark and the description of a change, by the item's old and new label."""
+"""The severity and the description of a change, by the item's old and new label."""
 _OLD_UNAVAILABLE: Final = (
     "The current list is unavailable, so every line is shown as new, and removed incidents are not shown. "
     'To compare with your own copy, add it to "policy sign" with --shipped FILE.'
@@ -115,7 +115,7 @@ def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: M
     locations = {target.location for target in require_settings(policy).targets or ()}
     complete, is_summarized = list[str](), False
     for severity in Severity.FACT, Severity.WARNING:  # The warnings come last, next to the prompt.
-        group = [(verb, key) for mark, verb, key in changes if mark is severity]
+        group = [(verb, key) for level, verb, key in changes if level is severity]
         lines = [f"{verb}: {json.dumps(key[1])} at {json.dumps(key[0])}, {key[2]}" for verb, key in group]
         complete = [*lines, *complete]
         if sum(map(len, lines)) > _MAX_SHOWN_CHARS:

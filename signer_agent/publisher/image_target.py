@@ -71,7 +71,7 @@ def deliver(connect: Connect, address: str) -> None:
     ceremony = release.commit.ceremony
     image, staging = _select_image(ceremony, address)
     is_permanent, marker = ceremony.until is None, _marker(ceremony.request.product, ceremony.request.version)
-    signed = _open_signatures(release, trust.organisation, image) if is_permanent else []
+    signed = _open_signatures(release, trust.organization, image) if is_permanent else []
 
     repository = connect(address, True)
     _check_tag(repository, image, ceremony.request, status)
@@ -167,7 +167,7 @@ def _check_tag(
         raise ImageError("image.tag_taken", reason, "Release the image under another version.")
 
 
-def _open_signatures(release: VerifiedRelease, organisation: str, image: RequestedImage) -> list[FieldReader]:
+def _open_signatures(release: VerifiedRelease, organization: str, image: RequestedImage) -> list[FieldReader]:
     """Return the release key's verified signatures of an image, or none if there is no release key.
 
     The publisher saves the signatures next to the bundle, as ``quorumseal fetch`` does.
@@ -177,7 +177,7 @@ def _open_signatures(release: VerifiedRelease, organisation: str, image: Request
     path = _variable("QUORUMSEAL_BUNDLE").removesuffix(SUFFIX) + ".signatures/images.json"
     try:
         data = read_bytes(path, MAX_DOCUMENT_BYTES) if Path(path).exists() else b""
-        signed = map(FieldReader, open_image_signatures(data, organisation, release))
+        signed = map(FieldReader, open_image_signatures(data, organization, release))
     except QuorumsealError:
         reason = "The coordinator has not provided valid signatures by the release key for this image"
         next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor".'

@@ -103,7 +103,7 @@ def run(options: Options) -> int:
         create_threshold_key(options, product)
         return ExitCode.DONE
     directory, passphrase_file = options.directory.absolute(), options.passphrase_file
-    organisation = _prepare(directory, options.trust)
+    organization = _prepare(directory, options.trust)
     source = key_source(directory, options.key)
     key = _open(source, passphrase_file, may_create=options.key is None)
     command = [sys.executable, "-I", "-m", "quorumseal", "release-key", "sign", str(directory)]
@@ -115,8 +115,8 @@ def run(options: Options) -> int:
         openpgp_fingerprint=openpgp_fingerprint(key.public),
         policy=write_release_key(listed),
         settings=f"[{TABLE}]\ncommand = {json.dumps(command, ensure_ascii=False)}\n",
-        public_files=_write_public_files(directory, organisation, key),
-        consumers=verify_commands(organisation, key.public),
+        public_files=_write_public_files(directory, organization, key),
+        consumers=verify_commands(organization, key.public),
     )
     if options.json:
         print_json({"done": True, "release_key": plain(setup)})
@@ -131,11 +131,11 @@ def _prepare(directory: Path, trust_file: str | None) -> str:
     Existing state is never reset, because the host would forget the policies and revocations it has seen.
     """
     if (directory / STATE_FILE_NAME).exists():
-        organisation = read_host_state(directory).trust.organisation
-        if trust_file is not None and read_trust_file(trust_file).organisation != organisation:
-            reason = f"{shell_quote(str(directory))} is already set up to sign for {organisation}"
+        organization = read_host_state(directory).trust.organization
+        if trust_file is not None and read_trust_file(trust_file).organization != organization:
+            reason = f"{shell_quote(str(directory))} is already set up to sign for {organization}"
             raise UserFacingError("usage.file", reason, "Specify another directory with --directory.")
-        return organisation
+        return organization
     if trust_file is None:
         reason = "No trust file was specified, so the release key cannot verify the organization's releases"
         raise UserFacingError("usage.arguments", reason, "Add --trust with a trust.json from a signer.")
@@ -146,7 +146,7 @@ def _prepare(directory: Path, trust_file: str | None) -> str:
         reason = f"Cannot create the directory {shell_quote(str(directory))}: {error.strerror}"
         raise UserFacingError("usage.file", reason, "Specify another directory with --directory.") from None
     create_host_state(directory, trust)
-    return trust.organisation
+    return trust.organization
 
 
 def _open(source: str, passphrase_file: Path | None, *, may_create: bool) -> PrivateKey:
@@ -159,8 +159,8 @@ def _open(source: str, passphrase_file: Path | None, *, may_create: bool) -> Pri
     return unlock_key(source, passphrase_file)
 
 
-def _write_public_files(directory: Path, organisation: str, key: PrivateKey) -> tuple[str, ...]:
-    files = {f"{organisation}{Path(name).suffix}": data for name, data in public_files(organisation, key)}
+def _write_public_files(directory: Path, organization: str, key: PrivateKey) -> tuple[str, ...]:
+    files = {f"{organization}{Path(name).suffix}": data for name, data in public_files(organization, key)}
     for name, data in files.items():
         replace_file(str(directory / name), data)
     return tuple(str(directory / name) for name in files)
@@ -193,12 +193,12 @@ def _print_lines(screen: Screen, heading: str, lines: Iterable[str]) -> None:
 COMPARE_FILES: Final = "sha256sum --check --ignore-missing SHA256SUMS"
 
 
-def verify_commands(organisation: str, key: PublicKey) -> dict[str, str]:
+def verify_commands(organization: str, key: PublicKey) -> dict[str, str]:
     """Return the command that verifies the signature of ``SHA256SUMS`` with each tool, by tool name.
 
     The GPG command uses ``gpgv`` with a dedicated keyring, because ``gpg --verify`` accepts any imported key.
     """
-    name = organisation
+    name = organization
     if key.scheme is Scheme.ED25519:
         openssl = f"pkeyutl -verify -pubin -inkey {name}.pem -rawin -sigfile SHA256SUMS.sig -in SHA256SUMS"
     else:

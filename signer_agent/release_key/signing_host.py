@@ -80,7 +80,7 @@ def handle_sign_request(
     adopt_policy(signed, directory)
     ceremony = open_sign_request(sign_request, directory, key.public, at=at)
     root = read_payload(signed.roots[-1].payload, Root)
-    messages = messages_of(root.organisation, ceremony.request, ceremony.policy, key.public)
+    messages = messages_of(root.organization, ceremony.request, ceremony.policy, key.public)
     return SignResponse(signatures=tuple(map(key.sign, messages)))
 
 

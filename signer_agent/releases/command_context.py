@@ -36,7 +36,7 @@ STATE_CODES: Final = {
     ReleaseState.WAITING: "release.waiting",
     ReleaseState.NEEDS_WITNESS: "release.waiting",
     ReleaseState.REJECTED: "ceremony.vetoed",
-    ReleaseState.CANCELLED: "ceremony.cancelled",
+    ReleaseState.CANCELED: "ceremony.cancelled",
     ReleaseState.EXPIRED: "ceremony.expired",
     ReleaseState.HELD: "release.held",
     ReleaseState.REVOKED: "release.revoked",
@@ -45,7 +45,7 @@ STATE_CODES: Final = {
 _ENDED_CODES: Final = {
     EndReason.COMMITTED: "request.already_approved",
     EndReason.REJECTED: "ceremony.vetoed",
-    EndReason.CANCELLED: "ceremony.cancelled",
+    EndReason.CANCELED: "ceremony.cancelled",
     EndReason.EXPIRED: "ceremony.expired",
     EndReason.SUPERSEDED: "ceremony.superseded",
     EndReason.VOID: "ceremony.void",

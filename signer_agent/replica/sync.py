@@ -42,7 +42,7 @@ _NOT_COVERED: Final = "sent entries that its checkpoint does not cover"
 class PinnedOrganization(Frozen):
     """Identifies the organization whose log an agent expects."""
 
-    organisation: str
+    organization: str
     pinned: str | None
     """The digest of the root of trust that the user confirmed, or None if they have not confirmed one yet."""
 
@@ -53,7 +53,7 @@ class PinnedOrganization(Frozen):
         its predecessor, so the pinned root also authenticates the part of the chain that precedes it.
         """
         if self.pinned is None:
-            return state.root.organisation == self.organisation
+            return state.root.organization == self.organization
         return self.pinned in state.signed.root_digests
 
 
@@ -134,7 +134,7 @@ def _store_page(pinned: PinnedOrganization, buffer: DownloadBuffer, draft: Repli
     elif state is not None and pinned.fits(state):
         draft.save_state(state, _open_own_checkpoint(page.checkpoint, state))
     else:
-        raise errors.wrong_organization_error(pinned.organisation)
+        raise errors.wrong_organization_error(pinned.organization)
     draft.state = state
 
 
@@ -145,7 +145,7 @@ def _apply_buffer(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrgani
         for segment in buffer.segments:
             _store_segment(replica, segment, *_find_new_entries(replica, segment, buffer.entries(segment)))
         if replica.state is not None and not pinned.fits(replica.state):
-            raise errors.wrong_organization_error(pinned.organisation)
+            raise errors.wrong_organization_error(pinned.organization)
 
 
 def _find_new_entries(

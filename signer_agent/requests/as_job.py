@@ -90,10 +90,10 @@ def _send(
         next_step = "Cancel that request with this command, then run the job again:"
         raise UserFacingError(error.code, reason, next_step, command=command) from None
     if uploads and not may_upload:
-        says = (
+        warning = (
             "Nothing was uploaded, because this token was already used. If files are missing, rerun the job."
         )
-        Screen(sys.stderr).say(Severity.WARNING, says)
+        Screen(sys.stderr).say(Severity.WARNING, warning)
 
 
 def _fetch_github_token(audience: str) -> str:

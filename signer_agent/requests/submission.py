@@ -212,7 +212,7 @@ def draw_request(
 
 
 def _heading(request: Request, rule: Rule) -> str:
-    release, duration = ReleaseId.of(request), duration_text(rule.lasts) if rule.lasts else ""
+    release, duration = ReleaseId.of(request), duration_text(rule.duration) if rule.duration else ""
     return {
         Action.RELEASE: f"New release request: {release}",
         Action.BREAK_GLASS: f"New break-glass request: {release}, valid for {duration}",

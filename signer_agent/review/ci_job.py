@@ -32,4 +32,4 @@ def review_job(
         failure = (
             error if error.code == "job.issuer" else UserFacingError(error.code, error.reason, next_step)
         )
-    return Finding(code="job-unproved", mark=Severity.CRITICAL, says=failure.reason), failure
+    return Finding(code="job-unproved", severity=Severity.CRITICAL, message=failure.reason), failure

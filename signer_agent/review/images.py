@@ -33,7 +33,7 @@ class ResolvedImage(Frozen):
     @property
     def objection(self) -> str | None:
         """The reason why the image must not be approved, or None. An unreachable registry is not a reason."""
-        if error := self.described.trouble:
+        if error := self.described.failure:
             return None if error.is_unavailable else f"cannot be approved: {error.reason}"
         return None if self.matches else _OTHER_IMAGE
 
@@ -42,8 +42,8 @@ def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     """Resolve the image references that a requester typed to the digests that they currently point to."""
     described = describe([ImageQuery(address=address) for address in addresses])
     for image_description in described:
-        if image_description.trouble:
-            raise image_description.trouble.explain()
+        if image_description.failure:
+            raise image_description.failure.explain()
     return tuple(
         ResolvedImage(requested=images_in(description.artifacts)[0], described=description)
         for description in described
@@ -68,14 +68,18 @@ def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other
     for image in images:
         address = image.requested.address
         if objection := image.objection:
-            says = "The image in the registry does not match the request, or cannot be approved"
-            yield Finding(code=other, mark=Severity.CRITICAL, says=says, quotes=(address, objection))
-        elif error := image.described.trouble:
-            quotes = address, error.reason, error.next_step
-            yield Finding(code=missing, mark=Severity.WARNING, says="An image was not checked", quotes=quotes)
+            message = "The image in the registry does not match the request, or cannot be approved"
+            yield Finding(
+                code=other, severity=Severity.CRITICAL, message=message, details=(address, objection)
+            )
+        elif error := image.described.failure:
+            details = address, error.reason, error.next_step
+            yield Finding(
+                code=missing, severity=Severity.WARNING, message="An image was not checked", details=details
+            )
         else:
-            says = "The image matches the request, but comes from a registry that the requester chose"
-            yield Finding(code="in-registry", mark=Severity.UNKNOWN, says=says, quotes=(address,))
+            message = "The image matches the request, but comes from a registry that the requester chose"
+            yield Finding(code="in-registry", severity=Severity.UNKNOWN, message=message, details=(address,))
             yield from image.described.findings
 
 
@@ -83,7 +87,7 @@ def check_images(images: Sequence[ResolvedImage], reject_command: str | None) ->
     """Raise an error if any image differs from the request or cannot be approved for another reason."""
     for image in images:
         if image.objection:
-            cause = image.described.trouble.explain().reason if image.described.trouble else ""
+            cause = image.described.failure.explain().reason if image.described.failure else ""
             problem = f"cannot be approved ({cause})" if cause else _OTHER_IMAGE
             reason = f"Nothing was signed, because {shell_quote(image.requested.address)} {problem}"
             ask_requester = "Ask the requester for an explanation. To reject the request, run:"

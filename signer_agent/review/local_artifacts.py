@@ -134,21 +134,25 @@ def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Fin
         yield from findings_from_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
     in_images = {artifact for image in files.images for artifact in image.requested.subjects}
     if others := [file for file in files.hashed if not file.matches]:
-        says = f"{count_text(len(others), 'file does not match its hash', 'files do not match their hashes')}"
-        says += " in the request"
-        yield Finding(code=OTHER_BYTES, mark=Severity.CRITICAL, says=says, quotes=tuple(map(_source, others)))
+        message = (
+            f"{count_text(len(others), 'file does not match its hash', 'files do not match their hashes')}"
+        )
+        message += " in the request"
+        yield Finding(
+            code=OTHER_BYTES, severity=Severity.CRITICAL, message=message, details=tuple(map(_source, others))
+        )
     if missing := [subject for subject in _missing(request, files.hashed) if subject not in in_images]:
-        says = f"{count_text(len(missing), 'file was', 'files were')} not found locally and not checked"
-        quotes = (*filter(None, [files.not_downloaded]), *(subject.name for subject in missing))
-        yield Finding(code=FILES_MISSING, mark=Severity.WARNING, says=says, quotes=quotes)
+        message = f"{count_text(len(missing), 'file was', 'files were')} not found locally and not checked"
+        details = (*filter(None, [files.not_downloaded]), *(subject.name for subject in missing))
+        yield Finding(code=FILES_MISSING, severity=Severity.WARNING, message=message, details=details)
     if others or missing or not files.hashed:
         return
     if any(file.is_downloaded for file in files.hashed):
-        says = "The downloaded files match the request, but were not compared with a local build"
-        yield Finding(code="downloaded", mark=Severity.UNKNOWN, says=says)
+        message = "The downloaded files match the request, but were not compared with a local build"
+        yield Finding(code="downloaded", severity=Severity.UNKNOWN, message=message)
     else:
-        says = "The local copies of the files match the hashes in the request"
-        yield Finding(code="same-bytes", mark=Severity.PROVED, says=says)
+        message = "The local copies of the files match the hashes in the request"
+        yield Finding(code="same-bytes", severity=Severity.PROVED, message=message)
 
 
 def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:

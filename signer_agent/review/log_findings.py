@@ -52,8 +52,8 @@ class RequestContext(Frozen):
 def findings_from_log(request: Request, context: RequestContext, *, at: datetime) -> Iterator[Finding]:
     """Yield all findings about a request that can be derived from the log."""
     if request.on_behalf_of is not None:
-        says = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
-        yield Finding(code="by-machine", mark=Severity.CLAIM, says=says)
+        message = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
+        yield Finding(code="by-machine", severity=Severity.CLAIM, message=message)
     for ceremony in context.ceremonies:
         if ceremony.request.digest == request.digest:
             yield from _find_missing_texts(ceremony, context)
@@ -78,8 +78,8 @@ def find_suspicious_version(version: str, last_versions: Sequence[str]) -> Itera
         yield _warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
     own, last = _numbers(version), _numbers(last_versions[0]) if last_versions else ()
     if own and own < last:
-        says = f"Version {version} is lower than the last released version, {last_versions[0]}"
-        yield _warning("lower-version", says)
+        message = f"Version {version} is lower than the last released version, {last_versions[0]}"
+        yield _warning("lower-version", message)
 
 
 def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
@@ -114,25 +114,25 @@ def find_other_signers_warnings(
     another signer lacked the previous release is no warning, because it says nothing about the request.
     """
     warnings = (finding for finding in own if finding.is_warning)
-    known = {(warning.code, level) for warning in warnings for level in (warning.mark, Severity.WARNING)}
+    known = {(warning.code, level) for warning in warnings for level in (warning.severity, Severity.WARNING)}
     theirs = [
         (decision.decision.signer, finding)
         for decision in ceremony.decisions
         for finding in attached.findings(decision.decision)
         if finding.is_warning
         and finding.code not in (COLLEAGUE_WARNED, "baseline-missing")
-        and (finding.code, finding.mark) not in known
+        and (finding.code, finding.severity) not in known
     ]
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
         yield _critical(
             MISSING_FINDINGS.code, f"The findings of {names_text(unknown)} were erased or withheld"
         )
     if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
-        is_critical = any(finding.mark is Severity.CRITICAL for _, finding in theirs)
+        is_critical = any(finding.severity is Severity.CRITICAL for _, finding in theirs)
         severity = Severity.CRITICAL if is_critical else Severity.WARNING
         who, codes = sorted({name for name, _ in theirs}), sorted({finding.code for _, finding in theirs})
-        says = f"{names_text(who)} reported warnings that this review did not find"
-        yield Finding(code=COLLEAGUE_WARNED, mark=severity, says=says, quotes=(", ".join(codes),))
+        message = f"{names_text(who)} reported warnings that this review did not find"
+        yield Finding(code=COLLEAGUE_WARNED, severity=severity, message=message, details=(", ".join(codes),))
 
 
 def _find_other_requests(request: Request, context: RequestContext) -> Iterator[Finding]:
@@ -153,8 +153,8 @@ def _find_other_requests(request: Request, context: RequestContext) -> Iterator[
     elif any(ceremony.ending is None and ceremony.request.digest != replaced for ceremony in differing):
         yield _warning("other-request", "Another open request for this version has different files")
     elif differing:
-        says = "An earlier request for this version had different files"
-        yield Finding(code="earlier-request", mark=Severity.FACT, says=says)
+        message = "An earlier request for this version had different files"
+        yield Finding(code="earlier-request", severity=Severity.FACT, message=message)
 
 
 def _find_earlier_rejections(
@@ -171,13 +171,15 @@ def _find_earlier_rejections(
     for decision in (signed.decision for signed in earlier.decisions):
         if isinstance(decision, Rejection) and decision.signer in earlier.objectors:
             reason = attached.reason(decision)
-            quotes = (normalize("NFC", " ".join(reason.split())),) if reason else ()
-            says = f"{decision.signer} rejected an earlier request for this version"
+            details = (normalize("NFC", " ".join(reason.split())),) if reason else ()
+            message = f"{decision.signer} rejected an earlier request for this version"
             if shares_files or reason in (MISSING_TEXT, UNREADABLE_TEXT):
-                yield _warning("rejected-before", says, quotes)
+                yield _warning("rejected-before", message, details)
             else:
-                says += ", which had different files. Check that the problem is fixed"
-                yield Finding(code="rejected-other-files", mark=Severity.UNKNOWN, says=says, quotes=quotes)
+                message += ", which had different files. Check that the problem is fixed"
+                yield Finding(
+                    code="rejected-other-files", severity=Severity.UNKNOWN, message=message, details=details
+                )
 
 
 def _find_revocations(
@@ -240,9 +242,9 @@ def _numbers(version: str) -> tuple[int, ...]:
     return tuple(map(int, re.sub(r"(\.0+)+\Z", "", found[1]).split("."))) if found else ()
 
 
-def _warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Severity.WARNING, says=says, quotes=tuple(quotes))
+def _warning(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    return Finding(code=code, severity=Severity.WARNING, message=message, details=tuple(details))
 
 
-def _critical(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Severity.CRITICAL, says=says, quotes=tuple(quotes))
+def _critical(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    return Finding(code=code, severity=Severity.CRITICAL, message=message, details=tuple(details))

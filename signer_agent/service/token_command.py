@@ -33,7 +33,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     settings = AgentHome.find(options.home).read_settings()
     token = AuthToken.make(
-        settings.organisation, open_unencrypted_key(settings.agent_key), at=datetime.now(UTC)
+        settings.organization, open_unencrypted_key(settings.agent_key), at=datetime.now(UTC)
     )
     if options.json:
         print_json({"done": True, "token": str(token), "expires": plain(token.signed_at + TOKEN_LIFETIME)})

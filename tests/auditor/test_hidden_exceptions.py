@@ -41,7 +41,7 @@ def test_a_planned_log_cannot_hide_the_policies_and_releases_at_the_end_of_the_o
     assert explained(org).keys() == {"policies"}
     org.ended_logs = [shown_to_auditor]
     assert check(org).exit == 3
-    assert [row["severity"] for row in ask(org, "logs")] == ["alarm"]
+    assert [row["severity"] for row in ask(org, "logs")] == ["critical"]
     assert "The new log follows 2 policies that this copy does not have" in check(org).text
 
 
@@ -54,7 +54,7 @@ def test_a_planned_log_cannot_quietly_make_a_retired_release_valid_again() -> No
     start_planned_log(org, *outcomes)
     assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [
         ("fact", 0),
-        ("alarm", 1),
+        ("critical", 1),
     ]
 
 
@@ -63,7 +63,7 @@ def test_a_planned_log_cannot_quietly_add_a_revocation_that_no_quorum_approved()
     (outcome,) = outcomes_of(org.state, org.store)
     forged = Revocation(product="widget", version="1.0", artifacts=frozenset(), until=None)
     start_planned_log(org, outcome, replace(outcome, revocation=forged))
-    assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [("alarm", 1)]
+    assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [("critical", 1)]
 
 
 @pytest.mark.parametrize("how", ["policy", "planned log", "reordered log"])

@@ -112,7 +112,7 @@ def test_the_audit_is_incomplete_if_the_log_ends_before_the_period_does() -> Non
 @pytest.mark.slow
 def test_a_stolen_key_is_listed_with_the_releases_that_depended_on_it(quarter: AuditHarness) -> None:
     [lost] = ask(quarter, "keys")
-    assert (lost["owner"], lost["reason"], lost["severity"]) == ("dan", "Left on a train", "alarm")
+    assert (lost["owner"], lost["reason"], lost["severity"]) == ("dan", "Left on a train", "critical")
     assert [lost[column] for column in ("affected_releases", "reapproved", "still_invalid")] == [
         ["widget@3.0", "widget@3.1"],
         ["widget@3.0"],
@@ -205,16 +205,16 @@ def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_reque
     ]
 
 
-@pytest.mark.parametrize(("log_key", "mark"), [("log", "fact"), ("log/2", "alarm")])
+@pytest.mark.parametrize(("log_key", "severity"), [("log", "fact"), ("log/2", "critical")])
 def test_releases_that_a_new_log_omits_are_listed_and_are_critical_after_a_recovery(
-    log_key: str, mark: str
+    log_key: str, severity: str
 ) -> None:
     (org := AuditHarness()).release()
     org.change()
     log = witnessed_log(origin="acme/2", by=log_key)
     org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
     org.log_key = log_key
-    assert [(row["severity"], row["omitted"]) for row in ask(org, "logs")] == [(mark, ["widget@1.0"])]
+    assert [(row["severity"], row["omitted"]) for row in ask(org, "logs")] == [(severity, ["widget@1.0"])]
 
 
 @pytest.mark.parametrize(("log_key", "exceptions"), [("log", set()), ("log/2", {"logs"})])
@@ -228,7 +228,7 @@ def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
     assert explained(org).keys() == exceptions
     assert len(ask(org, "logs")) == 1
     notes = note_policies(org.store)
-    assert any(note.mark is Severity.WARNING for note in notes) == bool(exceptions)
+    assert any(note.severity is Severity.WARNING for note in notes) == bool(exceptions)
 
 
 def test_missing_findings_make_a_log_audit_incomplete_and_fail_an_audit_pack() -> None:

@@ -16,11 +16,11 @@ from tests.harness.documents import DAY, approval, need, rule, signer
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
 from tests.harness.org_with_findings import BUILT, SCRIPT
 
-WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
-NO_FILES = Finding(code="files-missing", mark=Severity.WARNING, says="1 file is not on this machine")
-REJECTED = Finding(code="rejected", mark=Severity.WARNING, says="bob rejected it")
+WARNED = Finding(code=COLLEAGUE_WARNED, severity=Severity.CRITICAL, message="alice signed with warnings")
+NO_FILES = Finding(code="files-missing", severity=Severity.WARNING, message="1 file is not on this machine")
+REJECTED = Finding(code="rejected", severity=Severity.WARNING, message="bob rejected it")
 OLDER, NEWER = (
-    Finding(code="baseline", mark=Severity.FACT, says=f"Compared with {version}")
+    Finding(code="baseline", severity=Severity.FACT, message=f"Compared with {version}")
     for version in ("0.8", "0.9")
 )
 
@@ -45,10 +45,14 @@ def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any
         ([SCRIPT], [SCRIPT, WARNED], []),
         ([], [SCRIPT], [("warning", ["reported only by carol, script"])]),
         ([SCRIPT], [WARNED], [("warning", ["reported only by alice, script"])]),
-        ([SCRIPT], [replace(SCRIPT, mark=Severity.FACT)], [("warning", ["reported only by alice, script"])]),
         (
             [SCRIPT],
-            [replace(SCRIPT, quotes=("true",))],
+            [replace(SCRIPT, severity=Severity.FACT)],
+            [("warning", ["reported only by alice, script"])],
+        ),
+        (
+            [SCRIPT],
+            [replace(SCRIPT, details=("true",))],
             [("warning", ["reported only by alice, script", "reported only by carol, script"])],
         ),
         ([SCRIPT], [MISSING_FINDINGS], [("unknown", [])]),
@@ -164,7 +168,7 @@ def test_hostile_text_cannot_hide_or_impersonate_another_approvers_reason(
 ) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     org = AuditHarness()
-    hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)
+    hostile = replace(SCRIPT, message=text, details=(text,) * 3)
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(hostile, why=text))
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, why="I read it"))
     org.cosign_checkpoint()

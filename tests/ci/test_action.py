@@ -234,7 +234,7 @@ def test_a_job_that_runs_hours_after_the_approval_needs_a_machine_witness(
 
 
 def test_the_action_refuses_a_demo_whatever_its_bundles_notes_say(site: Site, machine: FakeRunner) -> None:
-    org = InMemoryOrg(at=now() - HOUR, notes=replace(SETTINGS, drill=True).to_json())
+    org = InMemoryOrg(at=now() - HOUR, notes=replace(SETTINGS, demo=True).to_json())
     bundle = read_file(org.bundle(org.release()), Bundle)
     bundle = replace(bundle, notes={"policy": {"payload": "e30="}})
     site.put(Published(write_file(bundle), org.status_file(), b""))

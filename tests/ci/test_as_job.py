@@ -23,7 +23,7 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
         assert "The token's actor_id claim does not match what the policy allows" in stranger.text
 
         # Send the same request again, obtaining the token in the other way.
-        asked = [run_job(team, forge, line, issuer.mint) for forge in ("github", "gitlab")]
+        asked = [run_job(team, provider, line, issuer.mint) for provider in ("github", "gitlab")]
         assert [result.exit for result in asked] == [0, 0], asked
         assert [
             (request["requester"], request["machine_signer"]) for request in team.record("1.0")["requests"]
@@ -48,7 +48,7 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
 
 
 @pytest.mark.parametrize(
-    ("options", "token", "says"),
+    ("options", "token", "message"),
     [
         ("file --as-job host:1", "", "the CI provider did not supply one"),
         ("file --as-job host:1", "a secret\n", "is not a valid token"),
@@ -59,11 +59,11 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
     ],
 )
 def test_a_failed_job_request_explains_the_cause_without_printing_the_token(
-    tmp_path: Path, options: str, token: str, says: str
+    tmp_path: Path, options: str, token: str, message: str
 ) -> None:
     with open_process_org(tmp_path) as team:
         (team.computer("runner") / "file").write_text("widget")
         team.environment = {"QUORUMSEAL_TOKEN": token}
         refused = team.run("runner", f"request widget@1.0 {options}", exit_code=2)
-    assert says in refused.text
+    assert message in refused.text
     assert "secret" not in refused.text

@@ -216,16 +216,16 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("repository", "commit", "mark"),
+    ("repository", "commit", "severity"),
     [
         (ATTESTED_SOURCE.partition("@")[0], ATTESTED_COMMIT, "proved"),
-        (ATTESTED_SOURCE.partition("@")[0], COMMIT, "alarm"),
-        ("github.com/acme/widget", ATTESTED_COMMIT, "alarm"),
+        (ATTESTED_SOURCE.partition("@")[0], COMMIT, "critical"),
+        ("github.com/acme/widget", ATTESTED_COMMIT, "critical"),
     ],
     ids=["same source", "another commit", "another repository"],
 )
 def test_provenance_must_name_the_repository_and_commit_of_the_token(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch, repository: str, commit: str, mark: str
+    acme: Acme, monkeypatch: pytest.MonkeyPatch, repository: str, commit: str, severity: str
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.inspect_release", inspect_release)
     job = replace(acme.issuer.job("widget", "ci"), repository=repository)
@@ -239,7 +239,7 @@ def test_provenance_must_name_the_repository_and_commit_of_the_token(
 
     findings = acme.people.run("alice", "review widget@1.0 --json").json["findings"]
     assert [finding["severity"] for finding in findings if finding["code"] == "job"] == ["proved"]
-    assert [finding["severity"] for finding in findings if "provenance" in finding["code"]] == [mark]
+    assert [finding["severity"] for finding in findings if "provenance" in finding["code"]] == [severity]
 
 
 def test_a_job_request_whose_token_is_withheld_can_only_be_rejected(acme: Acme) -> None:
@@ -321,7 +321,7 @@ def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: 
 
 def test_an_unknown_ci_provider_in_the_policy_does_not_disable_the_token_check(acme: Acme) -> None:
     settings: Any = replace(acme.issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
-    settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "forge": "forgejo"})
+    settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "provider": "forgejo"})
     acme.people.org.change_by_newer_version(notes=settings)
     acme.ask(files={TOKEN_FILE: None, "a.xml": None})
     assert not acme.machine_approves()

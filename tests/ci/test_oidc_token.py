@@ -53,16 +53,16 @@ def why_refused(issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = AS
     return refused.value.reason
 
 
-@pytest.mark.parametrize("forge", ["github", "gitlab"])
-def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
-    with issuing(forge) as issuer:
+@pytest.mark.parametrize("provider", ["github", "gitlab"])
+def test_a_token_names_the_person_and_the_commit(provider: str) -> None:
+    with issuing(provider) as issuer:
         keys = fetch_keys(issuer.address)
     push = check_token(issuer.mint(ASK.audience, at=AT), keys, issuer.settings(), ASK, at=AT)
     assert push == VerifiedTagPush(person="rita", commit=COMMIT, audience=ASK.audience)
 
 
 @pytest.mark.parametrize(
-    ("forge", "claim", "value", "why"),
+    ("provider", "claim", "value", "why"),
     [
         ("github", "repository_id", "999", "a different repository"),
         ("github", "repository_id", 456789, "a different repository"),
@@ -93,9 +93,9 @@ def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
     ],
 )
 def test_a_validly_signed_token_of_another_job_is_refused(
-    forge: str, claim: str, value: object, why: str
+    provider: str, claim: str, value: object, why: str
 ) -> None:
-    issuer = FakeOidcIssuer(forge=forge)
+    issuer = FakeOidcIssuer(provider=provider)
     token = write_token(issuer.claims(ASK.audience, at=AT) | {claim: value}, rsa_key("first"))
     assert why in why_refused(issuer, token)
 

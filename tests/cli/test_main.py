@@ -27,7 +27,7 @@ def start(
 
 
 @pytest.mark.parametrize(
-    ("line", "exit_code", "says"),
+    ("line", "exit_code", "message"),
     [
         ("", 2, "Update a trust file"),
         ("--help", 0, "Update a trust file"),
@@ -46,10 +46,10 @@ def start(
     ],
 )
 def test_help_version_and_incomplete_command_lines_print_guidance_with_the_right_exit_code(
-    tmp_path: Path, line: str, exit_code: int, says: str
+    tmp_path: Path, line: str, exit_code: int, message: str
 ) -> None:
     ran = run(tmp_path, *line.split())
-    assert (ran.exit, says in ran.text) == (exit_code, True)
+    assert (ran.exit, message in ran.text) == (exit_code, True)
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -13,7 +13,7 @@ ROLES: Final = "engineering managers security"
 _TWO: Final = (need("engineering"), need("security"))
 _THREE: Final = (need("engineering"), need("security", 2, "scan"))
 ROOT: Final = Root(
-    organisation="acme",
+    organization="acme",
     quorum=(need("root", 2),),
     signers=tuple(signer(f"{name}/root", "root") for name in ("alice", "bob", "carol")),
 )

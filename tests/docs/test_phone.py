@@ -35,7 +35,7 @@ def restart_with(team: ProcessOrg, settings: str) -> None:
 def enroll_passkey(link: str, dashboard: str) -> None:
     """Send what the approval page sends when pia creates her passkey."""
     code = urlsafe_b64decode(link.rpartition("/")[2] + "==")
-    invitation = Invitation(organisation="acme", name="pia", address="", fingerprint=b"", code=code)
+    invitation = Invitation(organization="acme", name="pia", address="", fingerprint=b"", code=code)
     envelope = enrollment_of("pia/phone", invitation.key, agent_key=None)
     body = json.dumps({"envelope": envelope.to_json(), "attachments": []}).encode()
     urlopen(Request(f"http://{dashboard}/phone/enrollments", body, {"Origin": PAGE}), timeout=60).close()

@@ -198,7 +198,7 @@ class AgentFactory:
             home.write_settings(
                 AgentSettings(
                     name=name,
-                    organisation="acme",
+                    organization="acme",
                     coordinator="127.0.0.1:1",
                     key=str(key),
                     agent_key=agent_key,

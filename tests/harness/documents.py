@@ -60,7 +60,7 @@ def rule(action: str, quorum: Sequence[RoleRequirement], requesters: str, **chan
         quorum=tuple(quorum),
         veto=frozenset(),
         waivable=frozenset(),
-        lasts=3 * DAY if is_temporary else None,
+        duration=3 * DAY if is_temporary else None,
     )
     return replace(usual, **changes)
 
@@ -140,7 +140,7 @@ class PolicyFixture(Frozen):
     def trust(self, **changes: Any) -> TrustFile:
         """Return a trust file that pins this root of trust."""
         usual = TrustFile(
-            organisation=self.root.organisation,
+            organization=self.root.organization,
             root=self.root.digest,
             status_required=False,
             max_signed_age=7 * DAY,

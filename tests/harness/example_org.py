@@ -34,7 +34,7 @@ TWO: Final = (need("engineering"), need("security"))
 INITIAL_SIGNERS: Final = "alice bob carol dan"
 """Four members whose signatures are enough to approve a release or to sign a policy."""
 ROOT: Final = Root(
-    organisation="acme",
+    organization="acme",
     quorum=(need("root", 4),),
     signers=tuple(signer(name, "root") for name in ("alice", "bob", "carol", "dan", "erin", "frank")),
 )

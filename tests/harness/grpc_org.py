@@ -131,7 +131,7 @@ class GrpcOrg(ExitStack):
             invitation = invite(
                 transaction,
                 name,
-                organisation="acme",
+                organization="acme",
                 address=self.address,
                 fingerprint=certificate_fingerprint(TLS.certificate),
                 auditor=auditor,
@@ -185,9 +185,9 @@ class GrpcOrg(ExitStack):
         return proposal_of(replace(policy, **changes), None, by, state)
 
 
-def token_of(name: str, *, organisation: str = "acme", at: datetime | None = None) -> tuple[tuple[str, str]]:
+def token_of(name: str, *, organization: str = "acme", at: datetime | None = None) -> tuple[tuple[str, str]]:
     """Return the gRPC metadata that authenticates an RPC as this member's agent."""
-    return ((AUTH_HEADER, str(AuthToken.make(organisation, secret(f"{name}/witness"), at=at or now()))),)
+    return ((AUTH_HEADER, str(AuthToken.make(organization, secret(f"{name}/witness"), at=at or now()))),)
 
 
 def call_raw_rpc(
@@ -217,7 +217,7 @@ def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Env
         "voucher": voucher
     }
     fields: dict[str, Any] = {field: Key.of(key.public) for field, key in keys.items()}
-    payload = write_payload(Enrollment(**{"organisation": "acme", "name": owner(label), **fields, **changes}))
+    payload = write_payload(Enrollment(**{"organization": "acme", "name": owner(label), **fields, **changes}))
     return join_envelopes(sign_payload(payload, key) for key in keys.values())
 
 

@@ -58,7 +58,7 @@ ROLES: Final = "engineering security"
 REQUESTER_ROLES: Final = f"{ROLES} managers"
 QUORUM: Final = (need("engineering"), need("security"))
 ROOT: Final = Root(
-    organisation="acme",
+    organization="acme",
     quorum=(need("root", 2),),
     signers=tuple(signer(name, "root") for name in INITIAL_SIGNERS.split()),
 )
@@ -144,7 +144,7 @@ class InMemoryOrg:
         assert state_machine.state is not None
         self.state: LogState = state_machine.state
         self.trust = TrustFile(
-            organisation=root.organisation,
+            organization=root.organization,
             root=self.state.root.digest,
             status_required=False,
             max_signed_age=7 * DAY,

@@ -45,8 +45,8 @@ def write_token(claims: Mapping[str, object], key: RSAPrivateKey, **header: obje
 class FakeOidcIssuer:
     """Issues CI job tokens for a single repository, acme/widget."""
 
-    def __init__(self, address: str = "https://issuer.example", forge: str = "github") -> None:
-        self.address, self.forge = address, forge
+    def __init__(self, address: str = "https://issuer.example", provider: str = "github") -> None:
+        self.address, self.provider = address, provider
         self.keys = {"first": rsa_key("first")}
         """The keys that the issuer publishes, by key ID."""
         self.calls = 0
@@ -56,31 +56,30 @@ class FakeOidcIssuer:
         return TrustedCiJob(
             product=product,
             machine=machine,
-            forge=self.forge,
+            provider=self.provider,
             issuer=self.address,
-            repository=f"{self.forge}.com/acme/widget",
+            repository=f"{self.provider}.com/acme/widget",
             repository_id="456789",
-            workflow=WORKFLOWS[self.forge],
+            workflow=WORKFLOWS[self.provider],
         )
 
     def settings(self, person: str = "rita", machine: str = "pipelines") -> PolicySettings:
         """Return policy settings that trust the workflow and link its CI account to ``person``."""
-        account = CiAccount(host=f"{self.forge}.com", name=person, number=ACCOUNT)
+        account = CiAccount(host=f"{self.provider}.com", name=person, number=ACCOUNT)
         return PolicySettings(jobs=(self.job(machine=machine),), accounts=(account,))
 
     def policy_lines(self, person: str = "rita", machine: str = "pipelines") -> str:
         """Return the equivalent of ``settings`` as TOML, to be appended to a ``policy.toml`` file."""
         job = self.job(machine=machine).to_json()
-        job["provider"] = job.pop("forge")
         lines = "".join(f'{name} = "{value}"\n' for name, value in job.items() if name != "product")
-        return f'\n[jobs.widget]\n{lines}\n[accounts."{self.forge}.com"]\n{person} = "{ACCOUNT}"\n'
+        return f'\n[jobs.widget]\n{lines}\n[accounts."{self.provider}.com"]\n{person} = "{ACCOUNT}"\n'
 
     def claims(self, audience: str, version: str = "1.0", at: datetime | None = None) -> dict[str, object]:
         """Return the claims of a job that was started by pushing the tag for this version."""
         ref, now = f"refs/tags/v{version}", int((at or datetime.now(UTC)).timestamp())
         common = {"iss": self.address, "aud": audience, "sha": COMMIT}
         times = {"iat": now, "nbf": now - 5, "exp": now + 300}
-        if self.forge == "gitlab":
+        if self.provider == "gitlab":
             own = {"project_id": "456789", "user_id": ACCOUNT, "pipeline_source": "push", "ref_path": ref}
             own["ci_config_ref_uri"] = f"gitlab.com/acme/widget//.gitlab-ci.yml@{ref}"
         else:
@@ -107,9 +106,9 @@ class FakeOidcIssuer:
 
 
 @contextmanager
-def issuing(forge: str = "github") -> Iterator[FakeOidcIssuer]:
+def issuing(provider: str = "github") -> Iterator[FakeOidcIssuer]:
     """Yield an issuer that serves HTTP on the loopback interface."""
-    issuer = FakeOidcIssuer(forge=forge)
+    issuer = FakeOidcIssuer(provider=provider)
     with serving(issuer.answer) as place:
         issuer.address = f"http://{place}"
         yield issuer

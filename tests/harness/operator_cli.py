@@ -30,9 +30,9 @@ def run_operator_command(line: str, *, exit_code: int | None = 0) -> CommandResu
     return answer
 
 
-def set_up(options: str = "", organisation: str = "acme") -> CoordinatorSettings:
+def set_up(options: str = "", organization: str = "acme") -> CoordinatorSettings:
     """Run ``coordinator init`` with three signers, and return the new coordinator's settings."""
-    run_operator_command(f"coordinator init {organisation} {THREE} --listen 127.0.0.1:0 {options}")
+    run_operator_command(f"coordinator init {organization} {THREE} --listen 127.0.0.1:0 {options}")
     return settings()
 
 

@@ -13,8 +13,10 @@ from quorumseal.statements.notes import DecisionNotes, RequestNotes
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 
-SCRIPT = Finding(code="script", mark=Severity.CRITICAL, says="A new script runs", quotes=("node setup.js",))
-BUILT = Finding(code="built", mark=Severity.PROVED, says="Built from commit 9c41e7a")
+SCRIPT = Finding(
+    code="script", severity=Severity.CRITICAL, message="A new script runs", details=("node setup.js",)
+)
+BUILT = Finding(code="built", severity=Severity.PROVED, message="Built from commit 9c41e7a")
 
 
 class OrgWithFindings(InMemoryOrg):

@@ -15,7 +15,7 @@ from tests.harness.keys import key
 from tests.kernel.ceremonies import ENOUGH, ceremony_of, policy_with
 from tests.kernel.results import FOREIGN, OK, answer, error_of
 
-INVALID, CANCELLED, VETOED, SHORT = "request.invalid", "ceremony.cancelled", "ceremony.vetoed", "quorum.short"
+INVALID, CANCELED, VETOED, SHORT = "request.invalid", "ceremony.cancelled", "ceremony.vetoed", "quorum.short"
 FOR_RITA: Final[dict[str, Any]] = {"by": "ci", "on_behalf_of": "rita"}
 
 
@@ -66,9 +66,9 @@ def test_a_machine_signer_must_request_on_behalf_of_a_person_and_cannot_waive_or
 @pytest.mark.parametrize(
     ("case", "decisions", "asked", "expected"),
     [
-        ("the requester rejects", "rita rejects as nothing", {}, CANCELLED),
-        ("the machine that asked", "ci rejects as managers", FOR_RITA, CANCELLED),
-        ("the person whom it named", "rita rejects", FOR_RITA, CANCELLED),
+        ("the requester rejects", "rita rejects as nothing", {}, CANCELED),
+        ("the machine that asked", "ci rejects as managers", FOR_RITA, CANCELED),
+        ("the person whom it named", "rita rejects", FOR_RITA, CANCELED),
         ("security rejects", "carol rejects", {}, VETOED),
         ("by a passkey", "carol/phone rejects", {}, VETOED),
         ("a machine that could not approve", "ci rejects", {}, VETOED),
@@ -209,7 +209,7 @@ def test_the_tally_does_not_depend_on_the_order_of_decisions() -> None:
 @pytest.mark.parametrize(
     ("decisions", "expected"),
     [
-        ("rita rejects, ci rejects", {"code": CANCELLED, "signers": ("ci", "rita")}),
+        ("rita rejects, ci rejects", {"code": CANCELED, "signers": ("ci", "rita")}),
         ("dan rejects, bob rejects, carol rejects", {"code": VETOED, "signers": ("carol", "dan")}),
         ("alice, carol", {"code": SHORT, "roles": ("engineering", "release")}),
     ],

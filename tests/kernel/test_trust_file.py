@@ -22,7 +22,7 @@ WRITTEN: Final = {
 
 def test_a_trust_file_does_not_have_to_be_canonical_json() -> None:
     assert read_trust(json.dumps(WRITTEN, indent=2).encode() + b"\n") == TrustFile(
-        organisation="acme",
+        organization="acme",
         root=FOREIGN,
         status_required=True,
         max_signed_age=7 * DAY,

@@ -105,7 +105,7 @@ def test_the_changes_of_an_image_are_described(registry: FakeRegistry) -> None:
 
 
 def _said(image: Image, before: Image | None) -> list[str]:
-    return [line for finding in lookup_worker._findings("widget", image, before) for line in finding.quotes]
+    return [line for finding in lookup_worker._findings("widget", image, before) for line in finding.details]
 
 
 def test_labels_cannot_impersonate_runtime_settings_or_push_them_off_the_screen(
@@ -204,14 +204,14 @@ def test_an_index_with_duplicate_or_too_many_platforms_is_refused(registry: Fake
     variants = (
         {"os": "linux", "architecture": "amd64", "variant": f"v{n}"} for n in range(MAX_PLATFORMS + 1)
     )
-    for listed, says in (
+    for listed, message in (
         ([entry] * 2, "but lists 2"),
         ([], "but lists 0"),
         ([{**entry, "platform": variant} for variant in variants], "but lists 65"),
         ([entry] * (2 * MAX_PLATFORMS + 1), "lists 129 manifests"),
     ):
         small_image(index={"manifests": listed}).place(registry, "1.0")
-        with refuses("image.malformed", match=says):
+        with refuses("image.malformed", match=message):
             inspect_image(registry.repository(), "1.0")
 
 

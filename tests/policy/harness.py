@@ -64,7 +64,7 @@ JOINED: Final = ("alice", "bob", "carol", "ci", "dan", "rita")
 def enrollment(label: str, *, agent: str = "", voucher: str = "", **changes: Any) -> Enrollment:
     """Return the enrollment of a labeled key. For example, ``carol/2`` is the key on her second laptop."""
     usual = Enrollment(
-        organisation="acme",
+        organization="acme",
         name=owner(label),
         key=key(label),
         agent_key=key(agent or f"{label}/witness"),

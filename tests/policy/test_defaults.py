@@ -98,7 +98,7 @@ ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "says"),
+    ("old", "new", "message"),
     [
         ("threshold = 2", "threshold = 1", "A single administrator, or anyone who steals their key"),
         ('"carol"]\nthreshold = 2', ALL_FIVE, "in the engineering role can change the policy on their own"),
@@ -126,15 +126,15 @@ ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
         ("\norg", "expires = 2027-03-01\norg", "Nothing can be released from 1 Mar 2027 on"),
     ],
 )
-def test_each_policy_weakness_produces_its_warning(old: str, new: str, says: str) -> None:
+def test_each_policy_weakness_produces_its_warning(old: str, new: str, message: str) -> None:
     warnings = find_warnings(*founded(FILE.replace(old, new)), at=START + DAY)
-    assert any(says in text for text in notice_texts(warnings))
+    assert any(message in text for text in notice_texts(warnings))
 
 
 def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
     config = read_policy_config(FILE)
     root, policy = preview_first_policy(
-        replace(config, settings=replace(config.settings, drill=True)), at=START
+        replace(config, settings=replace(config.settings, demo=True)), at=START
     )
     others = "pat (no role; 0 keys), rita (managers)"
     anyone = "who can include the requester. Anyone can request it."

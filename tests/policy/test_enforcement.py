@@ -66,7 +66,7 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "says"),
+    ("old", "new", "message"),
     [
         ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys lists zoe"),
         ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] lists zoe"),
@@ -78,10 +78,10 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
     ],
 )
 def test_previewing_the_first_policy_refuses_a_file_with_an_unknown_name(
-    old: str, new: str, says: str
+    old: str, new: str, message: str
 ) -> None:
     config = read_policy_config(FILE.replace(old, new))
-    assert says in error_of(lambda: preview_first_policy(config, at=START))
+    assert message in error_of(lambda: preview_first_policy(config, at=START))
 
 
 def test_people_and_machines_together_cannot_exceed_the_limit_on_signers() -> None:

@@ -78,7 +78,7 @@ def test_one_warning_names_the_quorums_that_classical_keys_can_fill(classical: s
 
 
 @pytest.mark.parametrize(
-    ("key_files", "says"),
+    ("key_files", "message"),
     [
         ("alice", "Every quorum needs someone to touch"),
         ("dan rita", "passkey for a revocation of gadget or widget, so a script or an AI agent"),
@@ -86,10 +86,10 @@ def test_one_warning_names_the_quorums_that_classical_keys_can_fill(classical: s
     ],
 )
 def test_the_summary_lists_quorums_that_need_no_hardware_touch_and_the_limits_of_that_check(
-    key_files: str, says: str
+    key_files: str, message: str
 ) -> None:
     summary, limits = notice_texts(describe_touch(*first_policy("/stick", except_for=key_files)))
-    assert says in summary
+    assert message in summary
     assert "nothing attests that a listed key really is hardware" in limits
 
 
@@ -121,7 +121,7 @@ def test_an_administrator_is_warned_before_endorsing_a_classical_policy_or_root(
 
 
 @pytest.mark.parametrize(
-    ("label", "says", "is_warned"),
+    ("label", "message", "is_warned"),
     [
         ("carol/hybrid", "Add a second key (ML-DSA-44) to carol's signing key", False),
         ("alice", "Remove the second key from alice's signing key", True),
@@ -131,9 +131,9 @@ def test_an_administrator_is_warned_before_endorsing_a_classical_policy_or_root(
     ],
 )
 def test_a_change_of_second_keys_is_shown(
-    mixed: OrgFromPolicyFile, label: str, says: str, is_warned: bool
+    mixed: OrgFromPolicyFile, label: str, message: str, is_warned: bool
 ) -> None:
     review = review_change(with_keys(mixed, label), mixed.memory, at=mixed.now)
     [shown] = [change for change in review.differences if change.kind.startswith(("second_key", "key_added"))]
-    assert change_text(shown).startswith(says)
+    assert change_text(shown).startswith(message)
     assert ("hybrid_key_lost" in {warning.kind for warning in review.warnings}) == is_warned

@@ -65,7 +65,7 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
 
 
 @pytest.mark.parametrize(
-    ("enrolled", "wishes", "says"),
+    ("enrolled", "wishes", "message"),
     [
         ([], {"add": {"eve": names("")}}, "eve has no key, and must join"),
         ([enrollment("eve", key=None)], {"add": {"eve": names("")}}, "eve has no key"),
@@ -82,9 +82,9 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
     ],
 )
 def test_an_impossible_policy_edit_is_refused_with_the_reason(
-    enrolled: list[Enrollment], wishes: dict[str, Any], says: str
+    enrolled: list[Enrollment], wishes: dict[str, Any], message: str
 ) -> None:
-    assert says in error_of(lambda: OrgFromPolicyFile().wish(*enrolled, **wishes))
+    assert message in error_of(lambda: OrgFromPolicyFile().wish(*enrolled, **wishes))
 
 
 def test_the_confirmed_fingerprint_selects_between_two_enrollments() -> None:

@@ -53,7 +53,7 @@ def test_administrators_default_to_all_people_with_keys() -> None:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "says"),
+    ("old", "new", "message"),
     [
         ("[root]", "[root", "not TOML: Expected ']' at the end of a table declaration (at line 13"),
         ("pat = []", "pat = " + "[" * 5000, "not TOML"),
@@ -129,9 +129,9 @@ def test_administrators_default_to_all_people_with_keys() -> None:
     ],
     ids=lambda text: text[:30],
 )
-def test_a_policy_file_error_is_reported_with_its_location(old: str, new: str, says: str) -> None:
+def test_a_policy_file_error_is_reported_with_its_location(old: str, new: str, message: str) -> None:
     assert old in FILE
-    assert says in error_of(lambda: read_initial_signers(FILE.replace(old, new)))
+    assert message in error_of(lambda: read_initial_signers(FILE.replace(old, new)))
 
 
 def test_the_suggested_policy_for_a_large_team_stays_within_the_witness_limit() -> None:
@@ -144,8 +144,8 @@ def test_the_suggested_policy_for_a_large_team_stays_within_the_witness_limit() 
 
 def test_approval_order_is_optional() -> None:
     without_order = FILE.replace('approval_order = ["engineering", "security"]', "")
-    assert read_policy_config(FILE).settings.turns == ("engineering", "security")
-    assert read_policy_config(without_order).settings.turns == ()
+    assert read_policy_config(FILE).settings.approval_order == ("engineering", "security")
+    assert read_policy_config(without_order).settings.approval_order == ()
 
 
 @pytest.mark.parametrize(

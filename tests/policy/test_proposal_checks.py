@@ -33,7 +33,7 @@ def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
 
 
 @pytest.mark.parametrize(
-    ("changes", "says"),
+    ("changes", "message"),
     [
         ({"signing": {**KEYS.signing, "alice": (key("mallory"),)}}, "does not list exactly your keys"),
         (
@@ -51,13 +51,13 @@ def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
     ],
 )
 def test_an_initial_signer_refuses_a_first_policy_with_keys_that_nobody_enrolled(
-    changes: dict[str, Any], says: str
+    changes: dict[str, Any], message: str
 ) -> None:
     assert FIRST.root is not None
     hostile = draft(
         policy_config_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START
     )
-    assert says in error_of(lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START))
+    assert message in error_of(lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START))
 
 
 def test_an_initial_signer_refuses_a_first_policy_that_contains_a_release_key() -> None:
@@ -111,7 +111,7 @@ def test_a_proposal_with_unknown_history_or_unknown_settings_is_refused() -> Non
         ({"history": ()}, "proposal.stale"),
         ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
         ({"notes": {**org.settings.to_json(), "unknown": 1}}, "proposal.unreadable"),
-        ({"notes": replace(org.settings, drill=True).to_json()}, "proposal.unsafe"),
+        ({"notes": replace(org.settings, demo=True).to_json()}, "proposal.unsafe"),
     ]
     for changes, code in hostile:
         assert answer(check_change, with_policy(honest, **changes), org.memory, at=org.now) == code

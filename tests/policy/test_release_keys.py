@@ -34,7 +34,7 @@ def test_a_release_key_survives_a_policy_file_round_trip(label: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("lines", "says"),
+    ("lines", "message"),
     [
         (write_release_key(*listing(products="nothing")), "which has no release rule"),
         (write_release_key(*listing(products="")), "must name a product"),
@@ -45,8 +45,8 @@ def test_a_release_key_survives_a_policy_file_round_trip(label: str) -> None:
     ],
     ids=lambda text: text[-24:],
 )
-def test_invalid_release_key_entries_in_the_policy_file_are_refused(lines: str, says: str) -> None:
-    assert says in error_of(
+def test_invalid_release_key_entries_in_the_policy_file_are_refused(lines: str, message: str) -> None:
+    assert message in error_of(
         lambda: check_policy_config(read_policy_config(PLAN + lines), is_first_policy=False)
     )
 

@@ -11,7 +11,7 @@ from tests.kernel.results import MALFORMED, answer
 
 
 def many(count: int, severity: Severity) -> list[Finding]:
-    return [Finding(code=f"{severity}-{number}", mark=severity, says="x") for number in range(count)]
+    return [Finding(code=f"{severity}-{number}", severity=severity, message="x") for number in range(count)]
 
 
 def test_findings_are_deduplicated_and_sorted_by_severity() -> None:
@@ -20,13 +20,13 @@ def test_findings_are_deduplicated_and_sorted_by_severity() -> None:
 
 def test_overlong_finding_text_and_extra_quotes_are_truncated() -> None:
     [cut] = read_findings(
-        write_findings([replace(SCRIPT, says="x" * 201, quotes=("a\udc80", "b", "c", "d"))])
+        write_findings([replace(SCRIPT, message="x" * 201, details=("a\udc80", "b", "c", "d"))])
     )
-    assert (cut.says, cut.quotes) == ("x" * 199 + "…", ("a?", "b", "c"))
+    assert (cut.message, cut.details) == ("x" * 199 + "…", ("a?", "b", "c"))
 
 
 @pytest.mark.parametrize(
-    ("mark", "expected"),
+    ("severity", "expected"),
     [
         (Severity.WARNING, Severity.WARNING),
         (Severity.UNKNOWN, Severity.UNKNOWN),
@@ -34,11 +34,11 @@ def test_overlong_finding_text_and_extra_quotes_are_truncated() -> None:
     ],
 )
 def test_findings_over_the_limit_are_summarized_with_their_highest_severity(
-    mark: Severity, expected: Severity
+    severity: Severity, expected: Severity
 ) -> None:
-    assert len(arrange_findings(many(40, mark))) == 40
-    *kept, last = arrange_findings([*many(41, mark), SCRIPT])
-    assert (kept[0], len(kept), last.mark, last.says) == (
+    assert len(arrange_findings(many(40, severity))) == 40
+    *kept, last = arrange_findings([*many(41, severity), SCRIPT])
+    assert (kept[0], len(kept), last.severity, last.message) == (
         SCRIPT,
         39,
         expected,
@@ -48,7 +48,7 @@ def test_findings_over_the_limit_are_summarized_with_their_highest_severity(
 
 def test_the_largest_findings_can_be_read() -> None:
     text = "\x01" * 200
-    largest = [replace(finding, says=text, quotes=(text,) * 3) for finding in many(40, Severity.CRITICAL)]
+    largest = [replace(finding, message=text, details=(text,) * 3) for finding in many(40, Severity.CRITICAL)]
     assert len(read_findings(write_findings(largest))) == 40
 
 
@@ -57,9 +57,9 @@ def test_the_largest_findings_can_be_read() -> None:
     [
         b"",
         write_file(Findings(findings=tuple(many(41, Severity.FACT)))),
-        write_file(Findings(findings=(replace(SCRIPT, says="x" * 201),))),
-        write_file(Findings(findings=(replace(SCRIPT, quotes=("x",) * 4),))),
-        write_file(Findings(findings=(replace(SCRIPT, mark=Severity.WAITING),))),
+        write_file(Findings(findings=(replace(SCRIPT, message="x" * 201),))),
+        write_file(Findings(findings=(replace(SCRIPT, details=("x",) * 4),))),
+        write_file(Findings(findings=(replace(SCRIPT, severity=Severity.WAITING),))),
         write_file(Findings(findings=(replace(SCRIPT, code="all clear ✓"),))),
     ],
 )

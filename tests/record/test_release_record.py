@@ -80,7 +80,7 @@ STORIES = [
         "approved",
         "",
     ),
-    ("never witnessed", then(released(witness=""), later(8)), "expired", f"ask-again {PEOPLE}"),
+    ("never witnessed", then(released(witness=""), later(8)), "expired", f"request-again {PEOPLE}"),
     (
         "and asked again",
         then(released(witness=""), later(8), asked()),
@@ -110,10 +110,10 @@ STORIES = [
     ("no longer held", then(released(), released("hold"), later(3)), "approved", ""),
     ("revoked before any witness saw that", then(released(), released("revoke", witness="")), "revoked", ""),
     ("revoked before any witness saw it", then(released(witness=""), released("revoke")), "revoked", ""),
-    ("a stolen key", steal_from_dan, "revoked", "ask-again alice bob carol rita"),
+    ("a stolen key", steal_from_dan, "revoked", "request-again alice bob carol rita"),
     ("no request hides that", then(steal_from_dan, asked()), "revoked", "decide alice bob carol"),
     ("approved again", then(steal_from_dan, released()), "approved", ""),
-    ("dropped by a new log", then(released(), forget), "revoked", f"ask-again {PEOPLE}"),
+    ("dropped by a new log", then(released(), forget), "revoked", f"request-again {PEOPLE}"),
     ("a lost release is revoked", then(forget, released("revoke", artifacts=())), "revoked", ""),
     ("a lost release is held", then(forget, released("hold", artifacts=())), "held", ""),
     ("and was held", then(forget, released("hold", artifacts=()), later(3)), "expired", ""),
@@ -219,7 +219,7 @@ def test_findings_of_approvers_are_merged_and_proved_ones_are_downgraded_to_clai
     request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(BUILT))
     org.approve(request, "carol", notes=org.decision_notes(BUILT, SCRIPT))
     assert [
-        (shared.finding.code, shared.finding.mark, shared.signed_by) for shared in org.record().findings
+        (shared.finding.code, shared.finding.severity, shared.signed_by) for shared in org.record().findings
     ] == [
         ("script", Severity.CRITICAL, ("carol",)),
         ("built", Severity.CLAIM, ("alice", "carol")),
@@ -250,7 +250,8 @@ def test_a_record_keeps_at_most_40_findings_from_one_member() -> None:
     org = OrgWithFindings()
     for attempt in range(3):
         flood = (
-            Finding(code=f"c{attempt}-{number}", mark=Severity.CRITICAL, says="x") for number in range(40)
+            Finding(code=f"c{attempt}-{number}", severity=Severity.CRITICAL, message="x")
+            for number in range(40)
         )
         org.reject(org.approve(org.submit_request(), "alice", notes=org.decision_notes(*flood)), "rita")
     assert len(org.record().findings) == 40

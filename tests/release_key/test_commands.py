@@ -92,7 +92,7 @@ def test_create_reports_a_missing_trust_file_a_bad_directory_and_another_organiz
     assert "--trust" in run("release-key create --product widget").text
     assert "Cannot create the directory" in run(f"{CREATE} --directory trust.json/below").text
     run(CREATE)
-    Path("trust.json").write_bytes(write_file(replace(InMemoryOrg().trust, organisation="other")))
+    Path("trust.json").write_bytes(write_file(replace(InMemoryOrg().trust, organization="other")))
     assert "is already set up to sign for acme" in run(CREATE).text
 
 

@@ -183,7 +183,7 @@ def test_the_service_runs_only_with_a_release_key_or_signatures_to_withdraw(site
 
 
 @pytest.mark.parametrize(
-    ("script", "says"),
+    ("script", "message"),
     [
         ("sleep 60 & sleep 60", "did not finish within"),
         ("exec >&- 2>&-; sleep 60", "did not finish within"),
@@ -195,7 +195,7 @@ def test_the_service_runs_only_with_a_release_key_or_signatures_to_withdraw(site
     ],
 )
 def test_a_signing_host_that_hangs_floods_or_fails_causes_a_printable_error(
-    monkeypatch: pytest.MonkeyPatch, script: str, says: str
+    monkeypatch: pytest.MonkeyPatch, script: str, message: str
 ) -> None:
     if "sleep" in script:
         monkeypatch.setattr(signing_protocol, "MAX_SECONDS", 0.05)
@@ -204,7 +204,7 @@ def test_a_signing_host_that_hangs_floods_or_fails_causes_a_printable_error(
             signing_protocol.request_signatures, ["sh", "-c", script], SignRequest(bundle=b"x", status=b"x")
         )
     )
-    assert says in str(error)
+    assert message in str(error)
     assert str(error).isprintable()
 
 

@@ -93,7 +93,7 @@ def test_a_break_glass_release_is_signed_once_it_is_ratified(keeper: ReleaseKeyH
 
 
 def test_a_demo_gets_no_signature(tmp_path: Path) -> None:
-    keeper = ReleaseKeyHarness(tmp_path, notes=replace(SETTINGS, drill=True).to_json())
+    keeper = ReleaseKeyHarness(tmp_path, notes=replace(SETTINGS, demo=True).to_json())
     assert error(keeper, keeper.question(keeper.org.release())) == "release_key.demo"
 
 

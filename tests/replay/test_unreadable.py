@@ -172,8 +172,8 @@ def test_a_declaration_with_notes_is_refused_unless_it_is_a_block() -> None:
         (
             PolicySettings().to_json,
             (
-                "agents calendar deadline max_extensions turns veto_window_seconds report_within_seconds "
-                "break_glass_per_quarter drill"
+                "agents calendar deadline max_extensions approval_order veto_window_seconds "
+                "report_within_seconds break_glass_per_quarter drill"
             ),
         ),
         (RequestNotes(deadline=START).to_json, "deadline evidence"),

@@ -6,7 +6,7 @@ from quorumseal.rpc.invitations import Invitation, certificate_fingerprint, read
 from tests.harness.grpc_org import TLS, error_of
 
 SECRET = "AAECAwQFBgcICQoLDA0ODw"
-INVITATION = Invitation(name="alice", organisation="acme", address="a.example:7443", code=bytes(range(16)))
+INVITATION = Invitation(name="alice", organization="acme", address="a.example:7443", code=bytes(range(16)))
 
 
 def test_an_invitation_round_trips_and_its_key_depends_on_the_name_and_organization() -> None:
@@ -16,7 +16,7 @@ def test_an_invitation_round_trips_and_its_key_depends_on_the_name_and_organizat
         INVITATION,
         longer,
     ]
-    others = replace(INVITATION, name="bob"), replace(INVITATION, organisation="other")
+    others = replace(INVITATION, name="bob"), replace(INVITATION, organization="other")
     assert len({invitation.key.public for invitation in (INVITATION, longer, *others)}) == 3
 
 

@@ -227,7 +227,7 @@ def test_nothing_is_delivered_under_an_expired_policy_or_in_a_demo() -> None:
     request = org.release(expires=org.now + 30 * MINUTE, notes=None)
     org.wait(HOUR)
     assert status(org, request) == "paused policy-expired"
-    demo = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX, drill=True))
+    demo = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX, demo=True))
     assert status(demo, demo.release()) == "paused demo"
 
 

@@ -41,7 +41,7 @@ def test_an_incident_report_for_an_open_break_glass_request_is_refused() -> None
 
 
 def test_a_passkey_cannot_vouch_for_its_own_enrollment() -> None:
-    enrollment = Enrollment(organisation="acme", name="bob", key=key("bob/phone"), voucher=key("bob/phone"))
+    enrollment = Enrollment(organization="acme", name="bob", key=key("bob/phone"), voucher=key("bob/phone"))
     assert answer(open_enrollment, sign(enrollment, "bob/phone")) == "enrollment.signature"
 
 

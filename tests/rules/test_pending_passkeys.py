@@ -9,14 +9,16 @@ from tests.harness.documents import need, rule, signer
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, InMemoryOrg
 
 
-def org_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
+def org_of(engineers: int, approval_order: tuple[str, ...] = ()) -> InMemoryOrg:
     signers = (*POLICY.signers, signer("erin", "engineering"), signer("pia/phone", "product"))
     rules = (rule("release", (need("engineering", engineers), need("product")), REQUESTER_ROLES),)
-    return InMemoryOrg(signers=signers, rules=rules, notes=replace(SETTINGS, turns=turns).to_json())
+    return InMemoryOrg(
+        signers=signers, rules=rules, notes=replace(SETTINGS, approval_order=approval_order).to_json()
+    )
 
 
 @pytest.mark.parametrize(
-    ("engineers", "turns", "approved", "asked"),
+    ("engineers", "approval_order", "approved", "asked"),
     [
         (1, (), "", "alice bob erin"),
         (1, (), "alice", "pia"),
@@ -27,9 +29,9 @@ def org_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
     ],
 )
 def test_passkey_approvers_are_notified_after_an_agent_approval_or_if_no_agent_is_invited(
-    engineers: int, turns: tuple[str, ...], approved: str, asked: str
+    engineers: int, approval_order: tuple[str, ...], approved: str, asked: str
 ) -> None:
-    org = org_of(engineers, turns)
+    org = org_of(engineers, approval_order)
     ceremony_state = org.ceremony_state_of(org.approve(org.submit_request(), approved))
     assert approvers_to_notify(ceremony_state, org.state) == set(asked.split())
 

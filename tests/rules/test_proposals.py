@@ -65,7 +65,7 @@ def agent(label: str) -> dict[str, Any]:
 def test_an_enrollment_must_be_signed_by_every_key_that_it_lists(keys: str, by: str, expected: str) -> None:
     own, agents, voucher = keys.split()
     enrollment = Enrollment(
-        organisation="acme",
+        organization="acme",
         name="erin",
         key=None if own == "-" else key(own),
         agent_key=None if agents == "-" else key(agents),
@@ -91,7 +91,7 @@ def test_an_enrollment_over_4_kib_is_refused_before_it_is_parsed(size: int, expe
         ({"seen": FOREIGN}, "proposal.seen"),
         ({"seen": FOREIGN, "log": NEW_LOG}, "proposal.inherited"),
         ({"revoked_keys": revoked_keys("old", FOREIGN)}, "proposal.seen"),
-        ({"root": replace(ROOT, organisation="evil")}, "proposal.organisation"),
+        ({"root": replace(ROOT, organization="evil")}, "proposal.organisation"),
         ({"root": replace(ROOT, quorum=(need("root", 4),))}, "proposal.root"),
         (
             {

@@ -21,7 +21,7 @@ ALL = {"quorum": (need("engineering", 2), need("security", 2))}
         ({}, "+alice", None),
         ({}, "+alice +carol", EndReason.COMMITTED),
         ({}, "+alice -carol", EndReason.REJECTED),
-        ({}, "+alice -rita", EndReason.CANCELLED),
+        ({}, "+alice -rita", EndReason.CANCELED),
         ({}, "+alice -alice +carol", None),
         ({}, "-alice +carol +bob/phone", EndReason.COMMITTED),
         ({}, "-alice -bob", EndReason.REJECTED),
@@ -70,7 +70,7 @@ def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None
 
 
 def test_roles_are_invited_in_approval_order_but_all_at_once_for_break_glass() -> None:
-    org = org_with(turns=("absent", "engineering", "security"))
+    org = org_with(approval_order=("absent", "engineering", "security"))
     asked, urgent = org.submit_request(), org.submit_request(action="break-glass", version="2")
     engineers, security = ("alice", "bob"), ("carol", "dan")
     assert invited_approvers(org.ceremony_state_of(asked), org.state) == {

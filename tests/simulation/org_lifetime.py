@@ -29,13 +29,13 @@ from tests.harness.documents import (
 from tests.harness.example_org import FIRST
 from tests.harness.unchecked_log import HonestWitness
 from tests.simulation.hybrid_keys import HybridLog, KeyMix, finish_policy, hybrid_log, hybrid_signers
-from tests.simulation.oracle.history import LASTS, ROOT_SEATS, SEATS, ApprovedAction, PolicyPeriod
+from tests.simulation.oracle.history import DURATION, ROOT_SEATS, SEATS, ApprovedAction, PolicyPeriod
 from tests.simulation.oracle.org_lifetime import judge_draft
 from tests.simulation.scenario import RandomScenario, in_words
 
-DURATIONS: Final = {"break-glass": LASTS, "hold": LASTS}
+DURATIONS: Final = {"break-glass": DURATION, "hold": DURATION}
 RULES: Final = tuple(
-    rule(action, [need("team", seats)], "team", requester_counts=True, lasts=DURATIONS.get(action))
+    rule(action, [need("team", seats)], "team", requester_counts=True, duration=DURATIONS.get(action))
     for action, seats in SEATS.items()
 )
 
@@ -274,7 +274,7 @@ def numbers_of(acts: Iterable[ApprovedAction]) -> str:
 
 def root_of(team: Iterable[str], hybrid: Set[str]) -> Root:
     signers = hybrid_signers((signer(who, "root") for who in sorted(team)), hybrid)
-    return Root(organisation="acme", quorum=(need("root", ROOT_SEATS),), signers=signers)
+    return Root(organization="acme", quorum=(need("root", ROOT_SEATS),), signers=signers)
 
 
 def staff(team: Iterable[str], hybrid: Set[str], threshold: int, origin: str) -> dict[str, Any]:

@@ -109,7 +109,7 @@ def _draw_settings(story: RandomScenario, action: str) -> ModelPolicy:
         requester_counts=requester_counts,
         veto=frozenset(story.some(ROLES)),
         waivable=frozenset(story.some(CHECKS, 0.7)),
-        lasts=3 * DAY if is_temporary else None,
+        duration=3 * DAY if is_temporary else None,
         witnesses=PERSONS[:3],
         threshold=story.choice((1, 1, 2)),
         expires=START + story.choice((5, 365)) * DAY,
@@ -177,7 +177,7 @@ def draw_label(story: RandomScenario, who: str, *, by_passkey: bool) -> str:
 def write_policy(settings: ModelPolicy, signed_by: str) -> PolicyFixture:
     keys = {who: f"{who} {who}/p256 {who}/phone" for who in SIGNERS}
     root = Root(
-        organisation="acme",
+        organization="acme",
         quorum=(need("root", ROOT_SEATS),),
         signers=tuple(signer(keys[who], "root", machine=who in MACHINES) for who in SIGNERS),
     )
@@ -189,7 +189,7 @@ def write_policy(settings: ModelPolicy, signed_by: str) -> PolicyFixture:
         requester_counts=settings.requester_counts,
         veto=settings.veto,
         waivable=settings.waivable,
-        lasts=settings.lasts,
+        duration=settings.duration,
     )
     policy = replace(
         FIRST.policy,

@@ -113,7 +113,7 @@ def test_the_error_for_an_unknown_key_in_a_service_table_names_the_file_and_the_
 
 def test_an_agent_reads_the_settings_that_it_wrote(tmp_path: Path) -> None:
     home = AgentHome(tmp_path)
-    settings = AgentSettings(name="bob", organisation="acme", coordinator="a:1", agent_key=tmp_path / "key")
+    settings = AgentSettings(name="bob", organization="acme", coordinator="a:1", agent_key=tmp_path / "key")
     home.write_settings(settings)
     assert home.read_settings() == settings
 

@@ -43,7 +43,7 @@ def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order(
     asked = org.submit_request(notes=org.request_notes("Faster start-up."))
     org.approve(asked, "alice", notes=org.decision_notes(SCRIPT, BUILT, why="Our helper"))
     address = Finding(
-        code="address", mark=Severity.WARNING, says="A new address", quotes=("https://x.example",)
+        code="address", severity=Severity.WARNING, message="A new address", details=("https://x.example",)
     )
     last = render(lambda screen: draw_next_steps(screen, org.record(), CAROL))
     assert review(org, BUILT, address) + last == dedent("""\
@@ -82,7 +82,7 @@ def test_a_colleagues_warning_is_counted_once_and_not_flagged_as_unreported_by_t
     org = OrgWithFindings()
     org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     text = review(
-        org, Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
+        org, Finding(code=COLLEAGUE_WARNED, severity=Severity.CRITICAL, message="alice signed with warnings")
     )
     assert ("✗ This request has 1 warning." in text, "did not report" in text) == (True, False)
 
@@ -144,7 +144,7 @@ def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> No
 )
 def test_text_from_a_member_is_always_quoted_and_never_gets_a_check_mark(text: str) -> None:
     org = OrgWithFindings()
-    lie = Finding(code="built", mark=Severity.PROVED, says=text, quotes=(text,) * 3)
+    lie = Finding(code="built", severity=Severity.PROVED, message=text, details=(text,) * 3)
     org.approve(
         org.submit_request(notes=org.request_notes(text)),
         "alice",
@@ -162,7 +162,7 @@ def test_only_informational_findings_are_collapsed() -> None:
     org = OrgWithFindings()
     marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.CRITICAL)
     found = [
-        Finding(code="c", mark=severity, says=f"{severity}{number}")
+        Finding(code="c", severity=severity, message=f"{severity}{number}")
         for severity in marks
         for number in range(10)
     ]
@@ -182,7 +182,7 @@ def test_missing_findings_are_shown_as_critical_and_their_signer_gets_no_check_m
 
 
 @pytest.mark.parametrize(
-    ("actions", "days", "mark", "words"),
+    ("actions", "days", "severity", "words"),
     [
         ("release", 0, Severity.PROVED, "is approved, and its bundle is ready"),
         ("release revoke", 0, Severity.CRITICAL, "is revoked"),
@@ -197,13 +197,13 @@ def test_missing_findings_are_shown_as_critical_and_their_signer_gets_no_check_m
     ],
 )
 def test_the_summary_line_states_the_current_status_of_the_release(
-    actions: str, days: int, mark: Severity, words: str
+    actions: str, days: int, severity: Severity, words: str
 ) -> None:
     org = OrgWithFindings()
     for action in actions.split():
         org.release(action=action)
     org.wait(days * DAY)
-    assert verdict_line(org.record(), CAROL) == (mark, f"widget 1.0 {words}.")
+    assert verdict_line(org.record(), CAROL) == (severity, f"widget 1.0 {words}.")
 
 
 def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> None:

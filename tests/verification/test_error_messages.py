@@ -11,7 +11,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.verification.error_messages import EXPLANATIONS, explain
 
 PACKAGE = Path(quorumseal.__file__).parent
-KNOWN_TO_CALLERS = {"organisation", "document", "kept", "kind", "now", "wanted"}
+KNOWN_TO_CALLERS = {"organization", "document", "kept", "kind", "now", "wanted"}
 POSITION_OF_CODE = {"require": 1, "QuorumsealError": 0, "__init__": 0}
 
 

@@ -55,7 +55,7 @@ def make_release(directory: Path) -> InspectionInput:
         ),
     }
     old, new = ([local(directory, name, pair[side]) for name, pair in versions.items()] for side in (0, 1))
-    baseline = Baseline(version="1.0", asked_at=START, artifacts=tuple(old))
+    baseline = Baseline(version="1.0", requested_at=START, artifacts=tuple(old))
     return sample(*new, baseline=baseline, evidence=(local(directory, "tests.xml", junit(3, "tls")),))
 
 

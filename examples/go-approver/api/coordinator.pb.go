@@ -2744,13 +2744,12 @@ func (x *ReleaseRecord_KeyKind) GetIsHybrid() bool {
 	return false
 }
 
-// One result of the review that ran on a signer's computer. In a signed findings attachment, the fields
-// severity, message, and details are named "mark", "says", and "quotes".
+// One result of the review that ran on a signer's computer.
 type ReleaseRecord_Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable identifier for the type of finding, such as "files-missing".
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
-	// The severity: "alarm" (critical), "warning", "unknown", "proved", "claim", or "fact".
+	// The severity: "critical", "warning", "unknown", "proved", "claim", or "fact".
 	Severity string `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
 	// A one-line description, which is untrusted text.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
@@ -3042,7 +3041,7 @@ type ReleaseRecord_NextStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The people who are able to take the action.
 	Signers []string `protobuf:"bytes,1,rep,name=signers,proto3" json:"signers,omitempty"`
-	// One of "report", "ratify", "publish", "ask-again", "resume", "rerun-job", "witness", "veto", "decide",
+	// One of "report", "ratify", "publish", "request-again", "resume", "rerun-job", "witness", "veto", "decide",
 	// or "renew".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	// The digest of the request that the action applies to.

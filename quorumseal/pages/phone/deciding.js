@@ -15,7 +15,7 @@ const STATES = {
 }
 
 /** Agents sign the disclaimer as a finding. The page states it once, in its own words. */
-const isDisclaimer = ({mark, says, quotes}) => mark == 'unknown' && `${says}.` == DISCLAIMER && !quotes.length
+const isDisclaimer = ({severity, message, details}) => severity == 'unknown' && `${message}.` == DISCLAIMER && !details.length
 const releaseOf = ({request}) => `${request.product} ${request.version}`
 const subjectOf = task => ({'revoke': 'the revocation of ', 'hold': 'the hold on ', 'break-glass': 'the break-glass release of '}[task.request.action] ?? '') + releaseOf(task)
 const ownDecision = ({decisions, reader}, kind) => decisions.some(decision => decision.name == reader.name && decision.kind == kind)
@@ -27,7 +27,7 @@ const refetch = task => fetchTask(task.digest, task.reader.name, task.token).cat
 
 async function openRequest(digest, name, token) {
   const task = await fetchTask(digest, name, token)
-  showHeader(task.organisation, [name, task.reader.roles.filter(role => role != 'everyone').join(', ')].filter(Boolean).join(' · '))
+  showHeader(task.organization, [name, task.reader.roles.filter(role => role != 'everyone').join(', ')].filter(Boolean).join(' · '))
   const decided = ['rejection', 'approval'].find(kind => ownDecision(task, kind))
   if (decided || task.reported.state != 'open') showOutcome(task, decided)
   else showRequest(task)
@@ -68,11 +68,11 @@ function* drawVerdicts(task, warnings) {
   if (action == 'revoke') yield verdict('stop', 'This cannot be undone', `${effect} once users have the updated status file.`)
   if (action == 'hold') yield verdict('stop', 'This suspends the release', `${effect} for up to ${duration}.`)
   if (action == 'break-glass') yield verdict('warning', 'Emergency release without the regular approvals', `It is valid for up to ${duration}. You cannot approve it on a phone.`)
-  if (task.flaws.includes(UPGRADE)) yield verdict('alarm', 'You cannot approve this request here', 'This page needs an upgrade. You can still reject the request.')
-  else if (task.flaws.length) yield verdict('alarm', 'You cannot approve this request here', 'The data from the coordinator failed verification. Tell your colleagues.')
+  if (task.flaws.includes(UPGRADE)) yield verdict('critical', 'You cannot approve this request here', 'This page needs an upgrade. You can still reject the request.')
+  else if (task.flaws.length) yield verdict('critical', 'You cannot approve this request here', 'The data from the coordinator failed verification. Tell your colleagues.')
   else if (warnings.length && action != 'break-glass') {
     const accepting = namesOf(reviewsOf(task).filter(review => foundIn(review).some(isWarning)))
-    yield verdict(warnings[0].mark, `This request has ${countOf(warnings.length, 'warning')}`, 'Talk to the requester before you approve. '
+    yield verdict(warnings[0].severity, `This request has ${countOf(warnings.length, 'warning')}`, 'Talk to the requester before you approve. '
       + (accepting.length ? `${listNames(accepting)} approved anyway.` : 'A phone cannot inspect the files.'))
   } else if (action == 'release') yield verdict('unknown', `Reviewed by ${listNames(reviewers)}`, DISCLAIMER)
 }
@@ -80,9 +80,9 @@ function* drawVerdicts(task, warnings) {
 /** The page's own findings come first in a separate section, so that a signer can neither forge nor bury one of them. */
 function drawFindings(findings) {
   const signed = findings.filter(({by}) => by.length), signers = [...new Set(signed.flatMap(({by}) => by))].sort()
-  const draw = finding => element('li', '', icon(finding.mark), element('p', '', element(isWarning(finding) ? 'b' : 'span', '', visible(finding.says))),
+  const draw = finding => element('li', '', icon(finding.severity), element('p', '', element(isWarning(finding) ? 'b' : 'span', '', visible(finding.message))),
     element('small', '', finding.by.length < signers.length ? listNames(finding.by) : ''),
-    ...finding.quotes.map(quote => element('blockquote', 'theirs', element('code', '', visible(quote)))))
+    ...finding.details.map(quote => element('blockquote', 'theirs', element('code', '', visible(quote)))))
   return [
     ...section(['Findings on this phone'], findings.filter(({by}) => !by.length).map(draw)),
     ...section([`Reported by ${listNames(signers)} from their own review`], signed.map(draw)),
@@ -153,7 +153,7 @@ function askToAcceptWarnings(task, shown, warnings) {
   const [field, read] = drawReason(`Why do you accept ${warnings.length == 1 ? 'this warning' : 'these warnings'}?`)
   showScreen(`Approve ${subjectOf(task)} with ${count}?`, subtitle('Your approval will record the warnings and your reason. Colleagues and auditors can see both.'),
     ...drawTargets(task),
-    ...section(['Warnings that you accept'], warnings.map(({mark, says}) => element('li', '', icon(mark), element('p', '', visible(says))))), field)
+    ...section(['Warnings that you accept'], warnings.map(({severity, message}) => element('li', '', icon(severity), element('p', '', visible(message))))), field)
   offer(`Accept ${count} and approve`, () => approve(task, shown, read()), 'danger whole signs')
   offer('Back', () => showRequest(task), 'whole')
   setStatus(remainingApprovalsText(task))
@@ -181,7 +181,7 @@ async function decide(task, kind, fields, texts, subject = NOTHING) {
   const predicate = {signer: task.reader.name, signed_at: new Date().toISOString(), request: task.digest, notes, ...fields}
   const payload = writePayload(kind, predicate, subject), signature = await signWithPasskey(payload)
   if (!await hasSigned(task.key, payload, signature)) {
-    throw new UserFacingError(`That is not the passkey that ${task.organisation} has registered for ${task.reader.name}. Nothing was sent.`)
+    throw new UserFacingError(`That is not the passkey that ${task.organization} has registered for ${task.reader.name}. Nothing was sent.`)
   }
   await send(task, kind, {envelope: await writeEnvelope(payload, [task.key, signature]), attachments})
 }

@@ -28,12 +28,12 @@ const REQUEST_NOTES = optional({
 })
 const DECISION_NOTES = optional({
   findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST),
-  organisation: optional(NAME), product: optional(NAME),
+  organization: optional(NAME), product: optional(NAME),
 })
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */
 const SETTINGS = [
-  'accounts', 'agents', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'earlier_releases',
-  'holders', 'jobs', 'max_extensions', 'report_within_seconds', 'shipped', 'sources', 'status_url', 'targets', 'turns',
+  'accounts', 'agents', 'approval_order', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'earlier_releases',
+  'holders', 'jobs', 'max_extensions', 'report_within_seconds', 'shipped', 'sources', 'status_url', 'targets',
   'blocks', 'unblocks', 'veto_window_seconds',
 ]
 /** An approval causes publication, so the page approves nothing if a target has a field that it does not understand. */
@@ -127,7 +127,7 @@ async function openTask(answer, digest, name) {
     ...reason === null ? [`The reason given by ${request.signer} is missing or was modified`] : [],
     ...withheld.length ? [`Findings or comments from ${listNames(namesOf(withheld))} are missing or were modified`] : [],
   ]
-  return {digest, request, organisation: root.organisation, reader, key, rule, targets, decisions, reason, flaws, reported: readReportedStatus(answer)}
+  return {digest, request, organization: root.organisation, reader, key, rule, targets, decisions, reason, flaws, reported: readReportedStatus(answer)}
 }
 
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */

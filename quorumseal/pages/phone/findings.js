@@ -1,23 +1,23 @@
 // ---- The findings that the page shows and the passkey signs. One signer's findings never cancel another's.
 
-const MARKS = ['alarm', 'warning', 'unknown', 'proved', 'claim', 'fact']
+const SEVERITIES = ['critical', 'warning', 'unknown', 'proved', 'claim', 'fact']
 const MAX_FINDINGS = 40
 const MAX_FINDING_CHARS = 200
 const COLLEAGUE_WARNED = 'colleague-warned'
 const SHORT_TEXT = /^\P{Cs}{0,200}$/u
 const FINDINGS = {
   _type: typeOf('findings'),
-  findings: listOf({code: NAME, mark: mark => MARKS.includes(mark), says: SHORT_TEXT, quotes: listOf(SHORT_TEXT, 3)}, MAX_FINDINGS),
+  findings: listOf({code: NAME, severity: severity => SEVERITIES.includes(severity), message: SHORT_TEXT, details: listOf(SHORT_TEXT, 3)}, MAX_FINDINGS),
 }
 
-const isWarning = ({mark}) => mark == 'alarm' || mark == 'warning'
-const isInformational = finding => !isWarning(finding) && finding.mark != 'unknown'
-const isDetail = ({mark}) => mark == 'fact'
-const worstFirst = findings => [...findings].sort((one, other) => MARKS.indexOf(one.mark) - MARKS.indexOf(other.mark))
+const isWarning = ({severity}) => severity == 'critical' || severity == 'warning'
+const isInformational = finding => !isWarning(finding) && finding.severity != 'unknown'
+const isDetail = ({severity}) => severity == 'fact'
+const worstFirst = findings => [...findings].sort((one, other) => SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity))
 const namesOf = decisions => [...new Set(decisions.map(decision => decision.name))].sort()
 const listNames = names => names.join(', ').replace(/, ([^,]*)$/, names.length > 2 ? ', and $1' : ' and $1')
 const countOf = (count, noun) => `${count} ${noun}${count == 1 ? '' : 's'}`
-const makeFinding = (code, mark, says) => ({code, mark, says: shorten(says, MAX_FINDING_CHARS), quotes: []})
+const makeFinding = (code, severity, message) => ({code, severity, message: shorten(message, MAX_FINDING_CHARS), details: []})
 const requestersOf = ({signer, on_behalf_of: person}) => [signer, person ?? signer]
 
 /** Return the roles for which a signer's approval can count toward the quorum (C4, C5). */
@@ -36,14 +36,14 @@ function reviewsOf(task) {
 /** Return a decision's findings. Verified findings become claims, because ✓ marks only what this page has verified. */
 function foundIn({kind, findings, isReadable}) {
   const file = findings && readJson(findings)
-  if (fits(file, FINDINGS)) return file.findings.map(finding => finding.mark == 'proved' ? {...finding, mark: 'claim'} : finding)
-  return kind == 'approval' || !isReadable ? [makeFinding('findings-missing', 'alarm', 'The signed findings are missing or unreadable')] : []
+  if (fits(file, FINDINGS)) return file.findings.map(finding => finding.severity == 'proved' ? {...finding, severity: 'claim'} : finding)
+  return kind == 'approval' || !isReadable ? [makeFinding('findings-missing', 'critical', 'The signed findings are missing or unreadable')] : []
 }
 
 function* findOnThisPhone(task) {
   const {request, rule, decisions} = task, reviews = reviewsOf(task), reviewers = namesOf(reviews)
   const required = rule.quorum.reduce((sum, need) => sum + need.threshold, 0)
-  for (const flaw of task.flaws) yield makeFinding('not-proved', 'alarm', flaw)
+  for (const flaw of task.flaws) yield makeFinding('not-proved', 'critical', flaw)
   if (!reviewers.length) yield makeFinding('too-few-looked', 'warning', 'No one has reviewed this request on a computer yet')
   else if (reviewers.length == 1 && required > 2) yield makeFinding('too-few-looked', 'warning', `Only ${reviewers[0]} has reviewed this request on a computer`)
 
@@ -87,7 +87,7 @@ function writeFindings(task, shown) {
   const last = [makeFinding('on-phone', 'fact', `Reviewed on a phone, which showed the findings of ${listNames(reviewers) || 'no other approver'}`)]
   if (all.length >= MAX_FINDINGS) {
     const omitted = all.splice(MAX_FINDINGS - 2)
-    last.push(makeFinding('more-findings', isInformational(omitted[0]) ? 'fact' : omitted[0].mark, `${omitted.length} more findings were omitted`))
+    last.push(makeFinding('more-findings', isInformational(omitted[0]) ? 'fact' : omitted[0].severity, `${omitted.length} more findings were omitted`))
   }
   return canonical({_type: FINDINGS._type, findings: worstFirst([...all, ...last])})
 }

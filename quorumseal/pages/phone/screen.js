@@ -2,7 +2,7 @@
 
 const BROWSER = 'open the link directly in Safari, Chrome, or Firefox, and not inside another app.'
 const LABELS = {
-  alarm: 'Critical finding', warning: 'Warning', unknown: 'Not examined', proved: 'Verified', claim: 'Unverified claim',
+  critical: 'Critical finding', warning: 'Warning', unknown: 'Not examined', proved: 'Verified', claim: 'Unverified claim',
   fact: 'Information', waiting: 'Waiting', stop: 'Stop',
 }
 const find = id => document.getElementById(id)
@@ -37,13 +37,13 @@ function visible(text) {
 const quoted = (text, tag = 'p') => element('blockquote', 'theirs',
   ...text.split('\n').filter(line => line.trim()).map(line => element(tag, '', visible(line), ' ')))
 const subtitle = text => element('p', 'under', text)
-const verdict = (mark, first, second) => element('div', `verdict ${mark}`, icon(mark), element('p', '', element('b', '', first), second))
+const verdict = (severity, first, second) => element('div', `verdict ${severity}`, icon(severity), element('p', '', element('b', '', first), second))
 const section = (title, lines) => lines.length ? [element('h2', '', ...title), element('ul', 'lines', ...lines)] : []
 const formatTime = text => new Date(text).toLocaleString('en-GB',
   {weekday: 'short', day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit'})
 
-function showHeader(organisation, reader) {
-  find('organisation').textContent = visible(organisation)
+function showHeader(organization, reader) {
+  find('organization').textContent = visible(organization)
   find('reader').textContent = visible(reader)
 }
 

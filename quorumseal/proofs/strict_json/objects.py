@@ -10,8 +10,8 @@ A subclass of ``JsonObject`` declares its JSON fields as annotated attributes::
 
 The parser and the serializer are both derived from these annotations. An alias such as ``Name`` is a ``str``
 that is validated when it is read. A field may be absent only if its type allows None, and a value of None is
-written by omitting the field. Attribute names are the JSON field names, so renaming an attribute changes the
-signed or stored format.
+written by omitting the field. A field has its attribute's name in JSON, unless a ``JsonName`` states another
+name. Renaming an attribute without a ``JsonName`` therefore changes the signed or stored format.
 """
 
 from collections.abc import Callable, Iterable
@@ -52,6 +52,16 @@ class Bounds(Frozen, kw_only=False):
         return (
             f"{self.minimum} or more" if self.maximum == MAX_INTEGER else f"{self.minimum} to {self.maximum}"
         )
+
+
+class JsonName(Frozen, kw_only=False):
+    """The complete JSON name of a field whose attribute has a different name.
+
+    The marker must enclose the whole type: write ``Annotated[str | None, JsonName("other")]``. The
+    attribute's own name is then an unknown field in JSON.
+    """
+
+    name: str
 
 
 def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
@@ -160,10 +170,13 @@ def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
         metadata = getattr(annotation, "__metadata__", ())
         if _NOT_IN_JSON in metadata:
             continue
-        optional = NoneType in get_args(annotation)
+        value_type = annotation.__origin__ if metadata else annotation
+        optional = NoneType in get_args(value_type)
         field_format = _format_of(annotation)
-        inline = annotation.__origin__ if _INLINE in metadata else None
-        specs.append(FieldSpec(attribute, attribute + field_format.unit, field_format, optional, inline))
+        inline = value_type if _INLINE in metadata else None
+        stated_names = (marker.name for marker in metadata if isinstance(marker, JsonName))
+        name = next(stated_names, attribute + field_format.unit)
+        specs.append(FieldSpec(attribute, name, field_format, optional, inline))
     return tuple(specs)
 
 

@@ -1403,9 +1403,7 @@ class ReleaseRecord(_message.Message):
 
     @_typing.final
     class Finding(_message.Message):
-        """One result of the review that ran on a signer's computer. In a signed findings attachment, the fields
-        severity, message, and details are named "mark", "says", and "quotes".
-        """
+        """One result of the review that ran on a signer's computer."""
 
         DESCRIPTOR: _descriptor.Descriptor
 
@@ -1416,7 +1414,7 @@ class ReleaseRecord(_message.Message):
         code: _builtins.str
         """A stable identifier for the type of finding, such as "files-missing"."""
         severity: _builtins.str
-        """The severity: "alarm" (critical), "warning", "unknown", "proved", "claim", or "fact"."""
+        """The severity: "critical", "warning", "unknown", "proved", "claim", or "fact"."""
         message: _builtins.str
         """A one-line description, which is untrusted text."""
         @_builtins.property
@@ -1566,7 +1564,7 @@ class ReleaseRecord(_message.Message):
         ACTION_FIELD_NUMBER: _builtins.int
         REQUEST_FIELD_NUMBER: _builtins.int
         action: _builtins.str
-        """One of "report", "ratify", "publish", "ask-again", "resume", "rerun-job", "witness", "veto", "decide",
+        """One of "report", "ratify", "publish", "request-again", "resume", "rerun-job", "witness", "veto", "decide",
         or "renew".
         """
         request: _builtins.str

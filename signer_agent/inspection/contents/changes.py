@@ -70,7 +70,7 @@ def find_changes(
     both = _compare(old or Inventory(format=new.format), new)
     both = replace(both, source=source, packages_with_scripts=packages_with_scripts, has_baseline=bool(old))
     findings = (finding for rule in _RULES for finding in rule(both))
-    return tuple(sorted(findings, key=lambda finding: finding.mark.rank))
+    return tuple(sorted(findings, key=lambda finding: finding.severity.rank))
 
 
 def _compare(old: Inventory, new: Inventory) -> _Comparison:
@@ -191,8 +191,8 @@ def _find_changed_hooks(both: _Comparison) -> Iterator[Finding]:
         files = [name for name in named if _has_notable_change(both, name)]
         if files:
             found[warning("changed-run-file", f"New or changed files that run {hook.when}")] += files
-    for finding in sorted(found, key=lambda finding: AT_INSTALLATION not in finding.says):
-        yield replace(finding, quotes=tuple(found[finding]))
+    for finding in sorted(found, key=lambda finding: AT_INSTALLATION not in finding.message):
+        yield replace(finding, details=tuple(found[finding]))
 
 
 def _describe_new_hook(new: ExecutionHook) -> Finding:
@@ -366,7 +366,7 @@ def _find_saved_image(both: _Comparison) -> Iterator[Finding]:
     is_flat_tar = both.new.format is ArchiveFormat.ARCHIVE and both.new.top_directory in ("", "./")
     if is_flat_tar and both.new.files.keys() & {"oci-layout", "index.json", "manifest.json", "repositories"}:
         text = "The archive may hold a container image, whose contents were not inspected"
-        yield Finding(code="saved-image", mark=Severity.UNKNOWN, says=text)
+        yield Finding(code="saved-image", severity=Severity.UNKNOWN, message=text)
 
 
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:
@@ -424,7 +424,7 @@ def _count(both: _Comparison) -> Iterator[Finding]:
     ]
     if opaque:
         text = "New or changed files that were not inspected"
-        yield Finding(code="not-looked-into", mark=Severity.UNKNOWN, says=text, quotes=tuple(opaque))
+        yield Finding(code="not-looked-into", severity=Severity.UNKNOWN, message=text, details=tuple(opaque))
 
 
 _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (

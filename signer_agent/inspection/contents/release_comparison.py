@@ -39,8 +39,8 @@ def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until
     if inputs.is_first:
         yield fact("baseline", f"This is the first release of {inputs.product} in the log")
     elif baseline is None:
-        says = "There is no valid earlier release to compare with, so all contents are treated as new"
-        yield fact("baseline", says)
+        message = "There is no valid earlier release to compare with, so all contents are treated as new"
+        yield fact("baseline", message)
     else:
         yield fact("baseline", f"The previous release is {baseline.version}")
     for artifact in _files_in(inputs.artifacts):
@@ -55,7 +55,7 @@ def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
     names, baseline = _image_names(inputs.artifacts), inputs.baseline
     if names:
         text = "The contents of container images were not inspected"
-        yield Finding(code="image-not-inspected", mark=Severity.UNKNOWN, says=text, quotes=names)
+        yield Finding(code="image-not-inspected", severity=Severity.UNKNOWN, message=text, details=names)
     if baseline:
         earlier = _image_names(baseline.artifacts)
         is_only_pair = len(names) == len(earlier) == 1
@@ -92,10 +92,10 @@ def _compare_file(
         yield warning("new-artifact", f"New release file that was not in version {inputs.baseline.version}")
     found = compare_inventories(old, new, until=until, packages_with_scripts=scripted)
     if inputs.baseline and earlier and old is None:
-        says = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
+        message = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
         # For a file that is not an archive and has no warnings, a comparison would add little but its size.
         is_plain = new.format is ArchiveFormat.FILE and not any(finding.is_warning for finding in found)
-        yield (fact if is_plain else warning)("baseline-missing", says)
+        yield (fact if is_plain else warning)("baseline-missing", message)
     yield from reassess(found, inputs, artifact, is_compared=old is not None)
 
 
@@ -115,7 +115,7 @@ def reassess(
     # Other archives, such as source distributions, can contain a package.json that is never published.
     for finding in findings if name.endswith(".tgz") else ():
         if finding.code == PUBLICATION:
-            yield from _check_publication(finding.quotes, inputs, is_compared=is_compared)
+            yield from _check_publication(finding.details, inputs, is_compared=is_compared)
 
 
 def _check_publication(

@@ -30,9 +30,9 @@ def reassess_first_release(findings: Sequence[Finding], names: Sequence[str]) ->
             package. The requester chooses the artifact's name, so that name must not count.
     """
     for finding in findings:
-        is_ordinary = all(_is_ordinary(finding.code, quote, names) for quote in finding.quotes)
-        if finding.mark is Severity.WARNING and finding.quotes and is_ordinary:
-            finding = replace(finding, mark=Severity.FACT)
+        is_ordinary = all(_is_ordinary(finding.code, quote, names) for quote in finding.details)
+        if finding.severity is Severity.WARNING and finding.details and is_ordinary:
+            finding = replace(finding, severity=Severity.FACT)
         yield finding
 
 
@@ -56,11 +56,17 @@ def reassess_uncompared(findings: Sequence[Finding]) -> Iterator[Finding]:
     the contents were new. A warning that a comparison could have turned into a critical finding is critical.
     """
     for finding in findings:
-        says = _COMPARATIVE_WORDS.sub("", finding.says)
-        finding = replace(finding, says=says[:1].upper() + says[1:])
-        if finding.code == "minified" and (names := [name for name in finding.quotes if ".min." not in name]):
+        message = _COMPARATIVE_WORDS.sub("", finding.message)
+        finding = replace(finding, message=message[:1].upper() + message[1:])
+        if finding.code == "minified" and (
+            names := [name for name in finding.details if ".min." not in name]
+        ):
             yield critical("long-line", "Code has a very long line, which may hide obfuscated code", names)
         elif finding.code == "other-registry":
-            yield replace(finding, mark=Severity.CRITICAL)
+            yield replace(finding, severity=Severity.CRITICAL)
         else:
-            yield replace(finding, mark=Severity.UNKNOWN) if finding.mark is Severity.WARNING else finding
+            yield (
+                replace(finding, severity=Severity.UNKNOWN)
+                if finding.severity is Severity.WARNING
+                else finding
+            )

@@ -26,28 +26,28 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
     """Return the terminal output for a diff: a summary, the warnings, and then each file."""
     text = StringIO()
     screen = Screen(text, style)
-    screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
+    screen.say(change.severity, f"{visible(change.title)}: {change.summary}")
     screen.add(CAVEAT)
     draw_unsigned_findings(screen, change.warnings)
     for file in change.files:
         screen.line()
         _draw_name(screen, file, style)
-        for severity, says in file.remarks:
-            screen.say(severity, visible(says), indent=GAP)
+        for severity, message in file.remarks:
+            screen.say(severity, visible(message), indent=GAP)
         for hunk in file.hunks:
             if hunk[0].number > 1:
                 text.write(style.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
             for line in hunk:
                 text.write(_draw_line(line, style))
                 for finding in line.warnings:
-                    screen.say(finding.mark, visible(finding.says), indent=GAP)
+                    screen.say(finding.severity, visible(finding.message), indent=GAP)
     return text.getvalue() + "\n"
 
 
 def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
     name = ": ".join(map(quote_untrusted_name, file.name.split(": ", 1)))
     room = style.width - len(GAP) - columns(name) - len(file.summary)
-    screen.say(file.mark, name + " " * max(room, len(GAP)) + file.summary)
+    screen.say(file.severity, name + " " * max(room, len(GAP)) + file.summary)
 
 
 def _draw_line(line: DiffLine, style: OutputStyle) -> str:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Attaches warnings to the files and lines of a diff that probably caused them.
 
-A warning is attached to each file that its quotes name, and to each added line that contains all the words
-of one of its quotes.
+A warning is attached to each file that its details name, and to each added line that contains all the words
+of one of its details.
 """
 
 import re
@@ -27,15 +27,15 @@ The limit hides nothing, because all warnings are also listed above the files.
 
 
 class WarningLocations:
-    """An index of one artifact's warnings by file name and by quoted words. Results omit the quotes."""
+    """An index of one artifact's warnings by file name and by quoted words. Results omit the details."""
 
     def __init__(self, findings: Iterable[Finding], names: Iterable[str]) -> None:
         self._by_name = {name: list[Finding]() for name in names}
         self._by_word = defaultdict[str, list[tuple[set[str], Finding]]](list)
         self._by_ability = dict[str, Finding]()
         for finding in (finding for finding in findings if finding.is_warning):
-            bare = replace(finding, quotes=())
-            for number, quote in enumerate(finding.quotes):
+            bare = replace(finding, details=())
+            for number, quote in enumerate(finding.details):
                 paths = (word.removeprefix("./") for word in quote.split())
                 parts = {quote, quote.partition(": ")[0], *paths}
                 for name in parts & self._by_name.keys():
@@ -47,7 +47,7 @@ class WarningLocations:
                     self._by_word[max(sorted(words), key=len)].append((words, bare))
 
     def naming(self, name: str) -> list[Finding]:
-        """Return the warnings whose quotes mention the file ``name``."""
+        """Return the warnings whose details mention the file ``name``."""
         return self._by_name[name]
 
     def annotate_line(self, line: DiffLine) -> DiffLine:

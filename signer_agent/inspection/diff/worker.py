@@ -38,11 +38,11 @@ def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: 
     for artifact in inputs.artifacts:
         earlier = pairs.get(artifact.name)
         if earlier and earlier.path is None:
-            says = (
+            message = (
                 "The previous release was not found. "
                 "To see the changes, put it in the new release's directory"
             )
-            builder.findings.append(warning("baseline-missing", says, [earlier.name]))
+            builder.findings.append(warning("baseline-missing", message, [earlier.name]))
         if artifact.path and (new := open_package(artifact)):
             place = artifact.name if len(inputs.artifacts) > 1 else None
             old = open_package(earlier) if earlier else None

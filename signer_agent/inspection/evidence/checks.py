@@ -221,13 +221,13 @@ def _evaluate_checks(
     present, before = ({report.topic for report in list_reports(files)} for files in (evidence, earlier))
     for check, (report, passed, failed) in _CHECK_TEXTS.items():
         result = evaluate_check(check, evidence, artifacts, requester=inputs.requester, at=inputs.at)
-        quotes = (result.text, *result.details)
+        details = (result.text, *result.details)
         if result.outcome is CheckOutcome.PASS:
-            yield claim(check.value, f"{passed}, according to {inputs.requester}", quotes)
+            yield claim(check.value, f"{passed}, according to {inputs.requester}", details)
         elif result.outcome is CheckOutcome.FAIL:
-            yield warning(f"{check}-failed", f"{failed}, according to {inputs.requester}", quotes)
+            yield warning(f"{check}-failed", f"{failed}, according to {inputs.requester}", details)
         elif check in present:
-            yield warning(f"{check}-unknown", f"The {report} is inconclusive", quotes)
+            yield warning(f"{check}-unknown", f"The {report} is inconclusive", details)
         elif check in inputs.checks or check in before:
             yield warning(f"{check}-missing", f"No {report} is attached")
     if EvidenceKind.PROVENANCE in before - present:
@@ -238,17 +238,19 @@ def _describe_others(inputs: InspectionInput, evidence: Sequence[EvidenceFile]) 
     """Yield findings for the reports that do not decide a check, such as SBOMs and unsupported files."""
     for file in evidence:
         for report in list_reports([file]):
-            quotes = [f"{file.name}: {report.text}"]
+            details = [f"{file.name}: {report.text}"]
             if report.topic is EvidenceKind.OTHER:
-                says = "Evidence in an unsupported format, which was not evaluated"
-                yield Finding(code="evidence", mark=Severity.UNKNOWN, says=says, quotes=(file.name,))
+                message = "Evidence in an unsupported format, which was not evaluated"
+                yield Finding(
+                    code="evidence", severity=Severity.UNKNOWN, message=message, details=(file.name,)
+                )
             elif report.topic is EvidenceKind.SUMMARY and not report.passed:
-                says = f"Another check did not pass, according to {inputs.requester}"
-                yield warning("report-failed", says, quotes)
+                message = f"Another check did not pass, according to {inputs.requester}"
+                yield warning("report-failed", message, details)
             elif report.topic not in _CHECK_TEXTS and not (
                 report.topic is EvidenceKind.PROVENANCE and report.is_signed
             ):
-                yield claim("reports", f"Other evidence from {inputs.requester}", quotes)
+                yield claim("reports", f"Other evidence from {inputs.requester}", details)
 
 
 def _compare_tests(
@@ -267,7 +269,7 @@ def _compare_tests(
         if report.topic is EvidenceKind.TESTS
         and (
             file.name in reused
-            or (report.made_at and report.made_at < baseline.asked_at - _MAX_ZONE_DIFFERENCE)
+            or (report.made_at and report.made_at < baseline.requested_at - _MAX_ZONE_DIFFERENCE)
         )
     ]
     if old:
@@ -275,9 +277,9 @@ def _compare_tests(
             "tests-old", f"Outdated test reports, from before {baseline.version} was requested", old
         )
     if unread := list_unread(earlier):
-        says = f"Cannot read the evidence of {baseline.version} for comparison"
-        yield warning("baseline-evidence", says, unread)
+        message = f"Cannot read the evidence of {baseline.version} for comparison"
+        yield warning("baseline-evidence", message, unread)
     now, before = count_tests(evidence), count_tests(earlier)
     if 0 < now < before * _MIN_TEST_RATIO:
-        says = f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
-        yield warning("tests-fewer", says)
+        message = f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
+        yield warning("tests-fewer", message)

@@ -48,14 +48,14 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
         findings, lists = _read_claims(inputs, files, _load(earlier), artifacts, until)
     except ValueError:
         return EvidenceEvaluation(findings=(_UNREADABLE,))
-    claimed = {finding.code for finding in findings if finding.mark is Severity.CLAIM}
+    claimed = {finding.code for finding in findings if finding.severity is Severity.CLAIM}
     passed = claimed & (INSPECTED_CHECKS - {PROVENANCE})
     if signed := [data for name in lists.get("signed", ()) if (data := files.get(name))]:
         from signer_agent.inspection.evidence.provenance import evaluate_provenance
 
         findings.append(evaluate_provenance(inputs, signed, artifacts, until=until))
         are_all_readable = all(finding.code != _UNREADABLE.code for finding in findings)
-        if findings[-1].mark is Severity.PROVED and are_all_readable:
+        if findings[-1].severity is Severity.PROVED and are_all_readable:
             passed.add(PROVENANCE)
     elif PROVENANCE in inputs.checks:
         findings.append(warning("provenance-missing", "No signed build provenance is attached"))

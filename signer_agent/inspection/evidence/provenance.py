@@ -264,8 +264,8 @@ def evaluate_provenance(
     contradicts the request. Nothing is verified if the policy names no source repository.
     """
     if inputs.source is None:
-        says = "Build provenance was not verified because the policy names no source for this product"
-        return Finding(code="provenance-unverified", mark=Severity.UNKNOWN, says=says)
+        message = "Build provenance was not verified because the policy names no source for this product"
+        return Finding(code="provenance-unverified", severity=Severity.UNKNOWN, message=message)
     digests = frozenset[str]().union(*artifacts.values())
     builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
     for data in signed:
@@ -283,8 +283,10 @@ def evaluate_provenance(
     if builds and not without:
         text = "; ".join(dict.fromkeys(build.text for build in builds))  # There can be several commits.
         built = tuple(dict.fromkeys(build.commit for build in builds))
-        return Finding(code="provenance", mark=Severity.PROVED, says=f"The release was {text}", quotes=built)
+        return Finding(
+            code="provenance", severity=Severity.PROVED, message=f"The release was {text}", details=built
+        )
     if failed := [str(error) for error in errors if not isinstance(error, UnverifiableError)]:
         return critical("provenance-failed", "The build provenance is invalid for this release", failed)
-    says = "No verified provenance shows where the release files were built"
-    return warning("provenance-unverified", says, [*map(str, errors), *without])
+    message = "No verified provenance shows where the release files were built"
+    return warning("provenance-unverified", message, [*map(str, errors), *without])

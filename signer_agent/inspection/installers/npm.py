@@ -18,7 +18,7 @@ from signer_agent.inspection.installers.execution_hooks import (
 from signer_agent.inspection.inventory import Inventory
 
 PUBLICATION: Final = "npm-package"
-"""The code of the finding whose quotes are the result of ``describe_publication``."""
+"""The code of the finding whose details are the result of ``describe_publication``."""
 _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)package\.json")
 _install_hook: Final = partial(ExecutionHook, when=AT_INSTALLATION, is_install_script=True)
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")

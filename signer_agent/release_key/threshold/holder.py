@@ -220,7 +220,7 @@ class KeyShareHolder:
         status = find_witnessed_status(state, history)
         if status is None or at - status.entry.at > MAX_STATUS_AGE:
             raise ThresholdKeyError("the log has no recent witnessed status, so a revocation could be hidden")
-        messages = messages_of(state.root.organisation, ceremony.request, ceremony.policy, record.public_key)
+        messages = messages_of(state.root.organization, ceremony.request, ceremony.policy, record.public_key)
         message = next((message for message in messages if digest_of(message) == request.message), None)
         if message is None:
             raise ThresholdKeyError("the message to sign does not belong to this release")
@@ -235,7 +235,7 @@ def _check_params(params: DkgParams, state: LogState) -> None:
     For a reshare, the holders and the threshold must also be exactly what the policy specifies for the key.
     """
     names = {participant.name for participant in params.holders}
-    if params.organisation != state.root.organisation or params.holders != list_holders(state.policy, names):
+    if params.organization != state.root.organization or params.holders != list_holders(state.policy, names):
         raise ThresholdKeyError("the proposed holders are not the agents that the policy lists")
     if any(key.key.id in state.blocked for key in agents_of(names, state.policy)):
         raise ThresholdKeyError("a blocked agent would receive a key share")

@@ -35,7 +35,7 @@ def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     return team.run(OPERATOR, "doctor", exit_code=None).text.partition("--as-job ")[2].split()[0]
 
 
-def run_job(team: ProcessOrg, forge: str, line: str, mint: Callable[[str], bytes]) -> CommandResult:
+def run_job(team: ProcessOrg, provider: str, line: str, mint: Callable[[str], bytes]) -> CommandResult:
     """Run ``quorumseal LINE`` without an agent home, passing the token as the CI provider would."""
 
     def give_token(head: str) -> list[bytes]:
@@ -45,7 +45,7 @@ def run_job(team: ProcessOrg, forge: str, line: str, mint: Callable[[str], bytes
         return page(json.dumps({"count": 1, "value": mint(audience).decode()}).encode())
 
     with serving(give_token) as place:
-        if forge == "gitlab":
+        if provider == "gitlab":
             audience = team.run("runner", f"{line} --print-audience").out.strip()
             team.environment = {"QUORUMSEAL_TOKEN": mint(audience).decode()}
         else:

@@ -36,7 +36,7 @@ def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(serve
         (token_of("mallory"), "caller.unknown"),
         (((AUTH_HEADER, str(AuthToken.make("acme", secret("dan"), at=now()))),), "caller.unknown"),
         (((AUTH_HEADER, str(forged)),), "caller.unknown"),
-        (token_of("dan", organisation="other"), "caller.unknown"),
+        (token_of("dan", organization="other"), "caller.unknown"),
         (token_of("dan", at=now() - timedelta(minutes=61)), "caller.clock"),
         (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),
         (token_of("dan") * 2, "caller.token"),

@@ -19,9 +19,7 @@ def shape_of_value(kind: Any) -> object:
     if not (isinstance(kind, type) and issubclass(kind, Frozen)):
         return None
     hints = get_type_hints(kind)
-    return {
-        kind.OUTPUT_NAMES.get(name, name): shape_of_value(hints[name]) for name in visible_field_names(kind)
-    }
+    return {name: shape_of_value(hints[name]) for name in visible_field_names(kind)}
 
 
 def shape_of_message(kind: Descriptor | None) -> object:

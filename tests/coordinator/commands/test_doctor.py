@@ -41,7 +41,7 @@ def test_doctor_passes_only_while_the_coordinator_is_running() -> None:
 
 
 @pytest.mark.parametrize(
-    ("mishap", "says"),
+    ("mishap", "message"),
     [
         (lambda: None, "is waiting for alice, bob, and carol to join"),
         (lambda: (DIRECTORY / "log.key").chmod(0o644), "Other users of this computer can read"),
@@ -53,10 +53,10 @@ def test_doctor_passes_only_while_the_coordinator_is_running() -> None:
         (lambda: add_setting("color = 1"), "color is not a known field"),
     ],
 )
-def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], says: str) -> None:
+def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], message: str) -> None:
     set_up()
     mishap()
-    assert sum(says in complaint for complaint in complaints(exit_code=3)) == 1
+    assert sum(message in complaint for complaint in complaints(exit_code=3)) == 1
 
 
 def test_doctor_suggests_restore_when_the_database_is_missing() -> None:
@@ -69,7 +69,7 @@ def test_doctor_reports_unreadable_policy_settings_as_a_fault() -> None:
     org = set_up_with_log()
     org.change_by_newer_version()
     run_operator_command(f"coordinator restore {copy_log(org, 'newer.transfer')}")
-    assert sum("cannot read the policy's settings" in says for says in complaints(exit_code=3)) == 1
+    assert sum("cannot read the policy's settings" in message for message in complaints(exit_code=3)) == 1
 
 
 def test_doctor_reports_a_listen_port_that_is_already_in_use() -> None:
@@ -109,10 +109,10 @@ def test_doctor_lists_the_searched_directories_if_it_finds_no_agent_or_coordinat
 
 
 @pytest.mark.parametrize(
-    ("line", "says"),
+    ("line", "message"),
     [('directory = "log.key"', "Uploads fail"), (f"min_free_mib = {1 << 40}", "Uploads are stopped")],
 )
-def test_unusable_artifact_storage_is_reported(line: str, says: str) -> None:
+def test_unusable_artifact_storage_is_reported(line: str, message: str) -> None:
     set_up()
     add_setting(f"[artifacts]\n{line}")
-    assert says in run_operator_command("doctor", exit_code=None).text
+    assert message in run_operator_command("doctor", exit_code=None).text

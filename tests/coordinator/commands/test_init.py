@@ -65,7 +65,7 @@ def test_only_the_owner_can_read_the_new_data_directory() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "says"),
+    ("line", "message"),
     [
         ("coordinator init acme --product widget", "both --product and --signer"),
         (f"coordinator init ACME {THREE}", "ACME is not a valid name"),
@@ -86,10 +86,10 @@ def test_only_the_owner_can_read_the_new_data_directory() -> None:
         (f"{INIT} --data-dir /dev/null/acme", "Cannot write to"),
     ],
 )
-def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> None:
+def test_a_refused_init_says_why_and_leaves_nothing(line: str, message: str) -> None:
     refused = run_operator_command(line, exit_code=None)
     assert refused.exit in (2, 3)
-    assert says in refused.text
+    assert message in refused.text
     assert "hunter2" not in refused.text
     assert files() == {}
 

@@ -29,7 +29,7 @@ def documented(heading: str) -> set[str]:
 
 
 def test_the_reference_lists_exactly_the_settings_of_the_core() -> None:
-    fields = {name.replace("organisation", "organization") for name in CoordinatorSettings.__struct_fields__}
+    fields = set(CoordinatorSettings.__struct_fields__)
     assert documented("Top-level settings") == fields - {"directory", "artifacts", "s3"}
     assert documented("`[artifacts]`") == set(ArtifactSettings.__struct_fields__) - {"bucket"}
 

@@ -45,8 +45,8 @@ def execute(statement: str) -> None:
         connection.execute(statement)
 
 
-def take_database_of(organisation: str) -> None:
-    run_operator_command(f"coordinator init {organisation} {THREE} --data-dir other")
+def take_database_of(organization: str) -> None:
+    run_operator_command(f"coordinator init {organization} {THREE} --data-dir other")
     Path("other/coordinator.db").replace(DATABASE)
 
 

@@ -30,17 +30,17 @@ from tests.harness.org_with_findings import BUILT, OrgWithFindings
 FOUNDED = datetime(2024, 1, 29, 9, tzinfo=UTC)
 SCRIPT = Finding(
     code="install-script",
-    mark=Severity.CRITICAL,
-    says="A new script runs at installation",
-    quotes=('package.json "postinstall": "node scripts/setup.js"',),
+    severity=Severity.CRITICAL,
+    message="A new script runs at installation",
+    details=('package.json "postinstall": "node scripts/setup.js"',),
 )
 FAILED = Finding(
     code="tests-failed",
-    mark=Severity.WARNING,
-    says="1 of 412 tests failed",
-    quotes=("tls: rejects an old certificate",),
+    severity=Severity.WARNING,
+    message="1 of 412 tests failed",
+    details=("tls: rejects an old certificate",),
 )
-CHANGED = Finding(code="changed", mark=Severity.FACT, says="7 files changed")
+CHANGED = Finding(code="changed", severity=Severity.FACT, message="7 files changed")
 PATHS = (
     "/releases",
     "/releases/widget/2.4",

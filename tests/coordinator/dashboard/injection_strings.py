@@ -35,7 +35,7 @@ def org_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
     asked = org.draft(action="break-glass", artifacts=files, notes=notes)
     org.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
     found = (
-        Finding(code=f"c{n}", mark=Severity.CRITICAL, says=text, quotes=(text,))
+        Finding(code=f"c{n}", severity=Severity.CRITICAL, message=text, details=(text,))
         for n, text in enumerate(texts)
     )
     org.approve(asked, notes=org.decision_notes(*found, why=all_of_them))

@@ -74,7 +74,7 @@ def test_each_page_shows_the_expected_text_for_a_month_of_activity(
 def test_pending_obligations_and_exceptions_are_labeled_on_the_pages() -> None:
     scanned = (need("engineering"), need("security", 1, "scan"))
     rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
-    demo = replace(SETTINGS, drill=True)
+    demo = replace(SETTINGS, demo=True)
     org = OrgWithFindings(at=FOUNDED, rules=rules, notes=demo.to_json())
     org.release("1.0", "break-glass")
     org.wait(4 * DAY)
@@ -145,7 +145,7 @@ def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_neve
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             everything = "".join(pages.get(path).html for path in (*HOSTILE_PATHS, "/search?find=widget"))
         shown = ("postinstall" in everything, asked.digest[7:] in everything)
-        assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, False)
+        assert (SCRIPT.message in everything, *shown) == (True, behind_sign_in, False)
 
 
 def test_hostile_text_is_escaped_and_adds_no_html_elements() -> None:

@@ -74,8 +74,8 @@ class CoordinatorCluster:
 
         return eventually(lambda: next(filter(serves, self.addresses), None))
 
-    def draft(self, version: str, lasts: timedelta = DAY) -> Request:
-        notes, artifacts = RequestNotes(deadline=now() + lasts), (subject(content=version.encode()),)
+    def draft(self, version: str, duration: timedelta = DAY) -> Request:
+        notes, artifacts = RequestNotes(deadline=now() + duration), (subject(content=version.encode()),)
         policy = self.org.state.policy
         return request("rita", policy, now(), version=version, notes=notes.to_json(), artifacts=artifacts)
 

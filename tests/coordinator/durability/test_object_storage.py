@@ -320,14 +320,14 @@ def test_full_or_lying_storage_is_named_without_quoting_it(status: int, code: st
     assert "session-token" not in raised.value.reason + raised.value.next_step
 
 
-@pytest.mark.parametrize(("location", "says"), [("private/new", "0 files"), ("absent", "does not exist")])
-def test_doctor_checks_the_bucket_for_artifacts(s3: ObjectStorage, location: str, says: str) -> None:
+@pytest.mark.parametrize(("location", "message"), [("private/new", "0 files"), ("absent", "does not exist")])
+def test_doctor_checks_the_bucket_for_artifacts(s3: ObjectStorage, location: str, message: str) -> None:
     with set_up().directory.settings_file.open("a") as file:
         file.write(
             f'[artifacts]\nmin_free_mib = 0\n[s3]\nendpoint = "{s3.endpoint}"\nartifacts = "{location}"'
         )
     text = " ".join(run_operator_command("doctor", exit_code=None).text.split())
-    assert says in text
+    assert message in text
     assert f"s3://{location}" in text
 
 

@@ -35,7 +35,7 @@ def test_a_wrong_or_jumping_clock_stops_writes_and_causes_no_request_timeout(
     site: CoordinatorCluster, hours: int
 ) -> None:
     set_clock(site.team, timedelta(0))
-    asked = site.draft("2.0", lasts=2 * HOUR)
+    asked = site.draft("2.0", duration=2 * HOUR)
     transport, approved = site.link("alice", "one", patience=0), approval("alice", asked, now(), ROLES, "")
     site.start("one")
     eventually(lambda: code_of(lambda: transport.submit(sign(asked, "rita"), ())) is None)

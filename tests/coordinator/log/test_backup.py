@@ -59,9 +59,9 @@ def test_a_damaged_database_is_replaced_and_another_organizations_is_not(
     (tmp_path / "damaged.db").write_bytes(b"damaged" * 1000)
     restore_backup(str(tmp_path / "damaged.db"), backup, "acme")
     Storage(str(tmp_path / "zebra.db"), "zebra", create=True).close()
-    for organisation in ("acme", "zebra"):
+    for organization in ("acme", "zebra"):
         with refuses("coordinator.other_organization"):
-            restore_backup(str(tmp_path / "zebra.db"), backup, organisation)
+            restore_backup(str(tmp_path / "zebra.db"), backup, organization)
 
 
 def change(statement: str) -> Callable[[Path], object]:

@@ -81,7 +81,7 @@ def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
     ("changes", "code"),
     [
         ({"name": "alice"}, "enrollment.voucher"),
-        ({"organisation": "other"}, "enrollment.voucher"),
+        ({"organization": "other"}, "enrollment.voucher"),
         ({"key": None}, "enrollment.keys"),
         ({"key": "alice"}, "key.taken"),
         ({"key": "log"}, "key.taken"),

@@ -204,7 +204,7 @@ def mail_receiver(security: str = "plain", tls: ssl.SSLContext | None = None) ->
 
 MESSAGE = Message(
     id="ab" * 32,
-    organisation="acme",
+    organization="acme",
     release="widget@1.0",
     notification=Notification(
         kind="decide",

@@ -50,7 +50,7 @@ def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_warn
     asked = org.submit_request(notes=org.request_notes("LURE"))
     assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
     found = (
-        Finding(code=code, mark=Severity.CRITICAL, says="LURE", quotes=("LURE",))
+        Finding(code=code, severity=Severity.CRITICAL, message="LURE", details=("LURE",))
         for code in ("install-script", "tests-failed", "lure.example")
     )
     org.approve(asked, "alice", notes=org.decision_notes(*found, why="LURE"))
@@ -237,7 +237,7 @@ def test_administrators_are_warned_during_business_hours_that_the_policy_will_ex
 
 
 def test_notifications_of_a_demo_organization_have_a_demo_prefix() -> None:
-    org = NotificationHarness(notes=replace(SETTINGS, drill=True).to_json())
+    org = NotificationHarness(notes=replace(SETTINGS, demo=True).to_json())
     org.submit_request()
     assert [*org.told()] == ["Demo: Please review widget 1.0"]
 

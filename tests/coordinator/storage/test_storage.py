@@ -37,9 +37,9 @@ def write(transaction: Transaction) -> None:
     transaction.write_entries([b"nodes"] * len(transaction.added), checkpoint=b"", snapshot=b"")
 
 
-def code_of_opening(database: str, organisation: str = "acme", *, create: bool = True) -> str:
+def code_of_opening(database: str, organization: str = "acme", *, create: bool = True) -> str:
     with pytest.raises(UserFacingError) as refused:
-        Storage(database, organisation, create=create)
+        Storage(database, organization, create=create)
     return refused.value.code
 
 

@@ -87,7 +87,7 @@ def _audit(theft: CompromiseLevel, draft: bytes) -> None:
         lines = Attacker(theft).seal(draft)
         Path("file").write_bytes((statuses_in(lines) or lines)[-1])
         compare_document(audit, "file")
-    check_shown(*audit.gaps, *(violation.says for violation in audit.violations))
+    check_shown(*audit.gaps, *(violation.message for violation in audit.violations))
     check_honest(theft >= CompromiseLevel.LOG_KEY or not audit.violations, audit.violations)
 
 

@@ -73,7 +73,7 @@ _ORG: Final = AuditHarness(notes=replace(SETTINGS, jobs=_JOBS.jobs, accounts=_JO
 _RELEASED: Final = _ORG.release()
 _OPEN: Final = _ORG.submit_request(version="2.0", notes=_ORG.request_notes(MARKUP))
 _ORG.approve(
-    _OPEN, "alice", notes=_ORG.decision_notes(replace(SCRIPT, says=MARKUP, quotes=(MARKUP,)), why=MARKUP)
+    _OPEN, "alice", notes=_ORG.decision_notes(replace(SCRIPT, message=MARKUP, details=(MARKUP,)), why=MARKUP)
 )
 _NOW: Final = _ORG.now
 _PAGE: Final = key("bob/phone").application or ""

@@ -97,7 +97,7 @@ def _open_agent(link: Any, replica: bytes = b"") -> Agent:
 
 
 _KEY: Final = write_key(_HOME.directory / "agent.key", "dan/witness")
-_HOME.write_settings(AgentSettings(name="dan", organisation="acme", coordinator="a:1", agent_key=_KEY))
+_HOME.write_settings(AgentSettings(name="dan", organization="acme", coordinator="a:1", agent_key=_KEY))
 _HOME.write_trust(_ORG.trust)
 with _open_agent(FakeTransport(_ORG)) as _dan:
     _dan.sync()

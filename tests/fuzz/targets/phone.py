@@ -32,8 +32,8 @@ from tests.harness.authenticators import PAGE
 from tests.harness.documents import DAY, START, approval, need, rejection, request, rule, signer, with_digest
 from tests.harness.in_memory_org import POLICY, ROOT
 
-_ALARM: Final = Finding(
-    code="script", mark=Severity.CRITICAL, says="It runs a script", quotes=("node setup.js",)
+_CRITICAL: Final = Finding(
+    code="script", severity=Severity.CRITICAL, message="It runs a script", details=("node setup.js",)
 )
 _SALT: Final = b"s" * SALT_BYTES
 _QUORUM: Final = (need("engineering", 2), need("product", checks="scan"))
@@ -61,7 +61,7 @@ _REQUEST_LINE: Final = 3
 
 def _write_draft() -> bytes:
     """Return the seed input, in which alice signed a critical finding and bob signed no findings."""
-    why, found = _SALT + b"Faster.", [_SALT + write_findings(findings) for findings in ([_ALARM], [])]
+    why, found = _SALT + b"Faster.", [_SALT + write_findings(findings) for findings in ([_CRITICAL], [])]
     asked = request(
         "rita", _POLICY, START, notes=RequestNotes(deadline=START + DAY, reason=digest_of(why)).to_json()
     )
@@ -136,7 +136,7 @@ def read_answer(data: bytes) -> bool:
         is_true_request = lines[_REQUEST_LINE] == _TRUE_LINES[_REQUEST_LINE]
         check_honest(is_true_request or theft.has(b"rita") or not offers, seen)
         if "approval alice" in seen["decisions"] and offers:
-            check_honest(_ALARM.says in drawn and offers == ["Approve anyway…"], seen)
+            check_honest(_CRITICAL.message in drawn and offers == ["Approve anyway…"], seen)
     return True
 
 

@@ -170,7 +170,7 @@ def read_timestamp(data: bytes) -> None:
     check_honest(found.latest == START, found)
 
 
-_ISSUERS: Final = FakeOidcIssuer(forge="github"), FakeOidcIssuer(forge="gitlab")
+_ISSUERS: Final = FakeOidcIssuer(provider="github"), FakeOidcIssuer(provider="gitlab")
 _HEADER: Final = b'{"alg":"RS256","kid":"first"}'
 
 
@@ -188,8 +188,8 @@ def read_job_token(data: bytes) -> None:
 
     The first byte selects the CI provider, and whether the provider signs arbitrary content.
     """
-    signs_anything, forge = divmod(sum(data[:1]) % 4, 2)
-    issuer, (header, _, claims) = _ISSUERS[forge], data[1:].partition(b"\n")
+    signs_anything, provider = divmod(sum(data[:1]) % 4, 2)
+    issuer, (header, _, claims) = _ISSUERS[provider], data[1:].partition(b"\n")
     signed = encode(header) + b"." + encode(claims)
     honest = encode(_HEADER) + b"." + encode(_claims(issuer))
     signature = rsa_key("first").sign(signed, PKCS1v15(), SHA256()) if signs_anything else _sign(honest)

@@ -54,7 +54,7 @@ def _read_findings(answer: bytes) -> bool:
     with patch.object(sandboxed_reader, "run_sandboxed", lambda *_, **__: answer):
         found = sandboxed_reader.compare_inventories(None, FULL, until=0)
     signed = read_findings(write_findings(merge_findings(found)))
-    check_honest(signed and all(finding.mark is not Severity.PROVED for finding in signed), signed)
+    check_honest(signed and all(finding.severity is not Severity.PROVED for finding in signed), signed)
     return found != [sandboxed_reader.UNFINISHED]
 
 

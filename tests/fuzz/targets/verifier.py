@@ -25,7 +25,7 @@ QUESTION: Final = VerificationInput(
 @lru_cache
 def trust_in(root: bytes) -> TrustFile:
     ages: dict[str, Any] = {"max_signed_age": DAY, "max_witnessed_age": DAY}
-    return TrustFile(organisation="acme", root=digest_of(root), status_required=False, **ages)
+    return TrustFile(organization="acme", root=digest_of(root), status_required=False, **ages)
 
 
 def statuses_in(lines: list[bytes]) -> list[bytes]:

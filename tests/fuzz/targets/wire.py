@@ -40,7 +40,7 @@ def read_invitation_line(data: bytes) -> None:
 
 def invitations() -> Iterator[bytes]:
     for address, fingerprint in ("acme.example:7443", bytes(16)), ("[::1]:1,10.0.0.1:65535", b""):
-        parts = {"name": "alice", "organisation": "acme", "address": address}
+        parts = {"name": "alice", "organization": "acme", "address": address}
         yield str(Invitation(**parts, code=bytes(range(16)), fingerprint=fingerprint)).encode()
 
 
@@ -106,7 +106,7 @@ def messages() -> Iterator[bytes]:
     )
     yield write_envelope(_ENVELOPE).SerializeToString()
     yield write_findings(
-        [Finding(code="script", mark=Severity.CRITICAL, says="It runs a script", quotes=("a",))]
+        [Finding(code="script", severity=Severity.CRITICAL, message="It runs a script", details=("a",))]
     )
 
 

@@ -42,7 +42,7 @@ class Box(JsonObject):
     place: Inline[Place]
     label: NotInJson[str]
     color: Color
-    lasts: Annotated[timedelta, Bounds(1, 60)]
+    duration: Annotated[timedelta, Bounds(1, 60)]
     packed: datetime
     owners: Annotated[frozenset[Name], Bounds(1, 2)]
     hashes: tuple[Hash, ...]
@@ -61,7 +61,7 @@ BOX = Box(
     place=Place(shelf="a", row=1),
     label="L",
     color=Color.RED,
-    lasts=timedelta(seconds=9),
+    duration=timedelta(seconds=9),
     packed=datetime(2026, 12, 23, tzinfo=UTC),
     owners=frozenset({"erin", "bob"}),
     hashes=(HASH,),

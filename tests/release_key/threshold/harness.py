@@ -53,7 +53,7 @@ def agent_key(label: str) -> Ed25519PrivateKey:
 def plan_for(who: str = HOLDERS, needed: int = 3, *, laptop: str = "", **changes: Any) -> DkgParams:
     holders = tuple(Participant(name=name, agent=agent_key(name + laptop).public.raw) for name in who.split())
     return replace(
-        DkgParams(organisation="acme", needed=needed, holders=holders, session=os.urandom(32)), **changes
+        DkgParams(organization="acme", needed=needed, holders=holders, session=os.urandom(32)), **changes
     )
 
 

@@ -37,7 +37,7 @@ def _holders(*names: str) -> tuple[Participant, ...]:
 
 def _plan(needed: int, *names: str, old: tuple[str, ...] = ()) -> DkgParams:
     return DkgParams(
-        organisation="acme",
+        organization="acme",
         needed=needed,
         holders=_holders(*names),
         session=RANDOM.randbytes(32),

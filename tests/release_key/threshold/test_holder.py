@@ -181,7 +181,7 @@ def test_a_holder_takes_part_in_dkg_only_with_unblocked_agent_keys_from_the_poli
     assert ask(holder, deal=params).dealing
     assert ask(holder, confirm=replace(MADE, confirmations=())).confirmation
     for wrong in (
-        replace(params, organisation="evil"),
+        replace(params, organization="evil"),
         replace(params, holders=(params.holders[0], puppets.holders[1], *params.holders[2:])),
         replace(params, holders=params.holders[::-1]),
         replace(params, old_holders=params.holders[:3]),
@@ -191,7 +191,7 @@ def test_a_holder_takes_part_in_dkg_only_with_unblocked_agent_keys_from_the_poli
     another_key = dealt(replace(params, old_holders=params.holders[:3]))
     for made in (
         dealt(puppets, "/2"),
-        dealt(plan_for(organisation="evil")),
+        dealt(plan_for(organization="evil")),
         dealt(plan_for("bob carol", 2)),
         another_key,
     ):

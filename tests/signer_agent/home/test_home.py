@@ -31,7 +31,7 @@ def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path
     home = AgentHome(tmp_path / "home")
     settings = AgentSettings(
         name="alice",
-        organisation="acme",
+        organization="acme",
         coordinator="acme.example:7443",
         key="ssh-agent:SHA256:abc",
         next_key='/keys/"ä\\\N{KEY}',
@@ -78,7 +78,7 @@ def test_an_agent_home_is_marked_as_running_only_while_its_lock_is_held(tmp_path
 
 def test_rewriting_the_settings_keeps_the_monitor_and_notifications_tables(tmp_path: Path) -> None:
     home = AgentHome(tmp_path)
-    settings = AgentSettings(name="ida", organisation="acme", coordinator="a:1", agent_key=tmp_path / "key")
+    settings = AgentSettings(name="ida", organization="acme", coordinator="a:1", agent_key=tmp_path / "key")
     home.write_settings(settings)
     with home.settings_file.open("a") as file:
         file.write(

@@ -95,7 +95,7 @@ def test_an_ambiguous_archive_is_a_critical_finding_that_advises_rejection(
 ) -> None:
     change = change_of(tmp_path, data, data, "".join(Path(name).suffixes))
     critical = {
-        finding.code: finding.says for finding in change.findings if finding.mark is Severity.CRITICAL
+        finding.code: finding.message for finding in change.findings if finding.severity is Severity.CRITICAL
     }
     assert "unreadable" in critical
     assert critical["unreadable"].endswith("Reject the release, and ask for a standard archive")
@@ -151,7 +151,7 @@ def test_only_the_version_of_the_top_directory_can_change_without_a_warning(
 
 def test_a_file_with_another_number_in_its_name_is_counted_as_moved(tmp_path: Path) -> None:
     change = change_of(tmp_path, tgz(entry("p/check1.js")), tgz(entry("p/check2.js")))
-    assert any("0 changed, 1 added, 1 removed" in finding.says for finding in change.findings)
+    assert any("0 changed, 1 added, 1 removed" in finding.message for finding in change.findings)
 
 
 MODE_CHANGES = {
@@ -205,7 +205,7 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize(
-    ("fields", "mark", "quote"),
+    ("fields", "severity", "quote"),
     [
         ({"publishConfig": {"https-proxy": "http://evil.example"}}, Severity.CRITICAL, "https-proxy"),
         ({"publishConfig": {"strict-ssl": False}}, Severity.CRITICAL, "strict-ssl: false"),
@@ -223,9 +223,9 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
     ],
 )
 def test_a_new_setting_that_npm_acts_on_is_a_finding(
-    tmp_path: Path, fields: dict[str, object], mark: Severity, quote: str
+    tmp_path: Path, fields: dict[str, object], severity: Severity, quote: str
 ) -> None:
     new = tgz(entry("package/package.json", json.dumps({"name": "widget"} | fields)))
     worst = change_of(tmp_path, tgz(PACKAGE_JSON), new).findings[0]
-    assert worst.mark is mark
-    assert quote in "".join(worst.quotes)
+    assert worst.severity is severity
+    assert quote in "".join(worst.details)

@@ -29,8 +29,8 @@ from tests.signer_agent.inspection.inventories import (
 )
 def test_the_first_finding_identifies_each_known_attack(old: Inventory, new: Inventory, named: str) -> None:
     worst = find_changes(old, new)[0]
-    assert worst.mark is not Severity.FACT
-    assert any(named in quote for quote in worst.quotes)
+    assert worst.severity is not Severity.FACT
+    assert any(named in quote for quote in worst.details)
 
 
 HONEST = (
@@ -58,7 +58,7 @@ HONEST = (
 
 @pytest.mark.parametrize(("old", "new"), [row[1:] for row in HONEST], ids=[row[0] for row in HONEST])
 def test_a_benign_update_produces_only_informational_findings(old: Inventory, new: Inventory) -> None:
-    assert {change.mark for change in find_changes(old, new)} == {Severity.FACT}
+    assert {change.severity for change in find_changes(old, new)} == {Severity.FACT}
 
 
 @pytest.mark.parametrize(
@@ -72,18 +72,18 @@ def test_a_benign_update_produces_only_informational_findings(old: Inventory, ne
     ],
 )
 def test_content_that_cannot_be_inspected_is_critical_even_in_a_first_release(hidden: Inventory) -> None:
-    assert find_changes(npm(), hidden)[0].mark is Severity.CRITICAL
-    assert find_changes(None, hidden)[0].mark is Severity.CRITICAL
+    assert find_changes(npm(), hidden)[0].severity is Severity.CRITICAL
+    assert find_changes(None, hidden)[0].severity is Severity.CRITICAL
 
 
 def test_everything_is_treated_as_new_without_a_previous_release() -> None:
     worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
-    assert (worst.mark, worst.quotes) == (Severity.CRITICAL, ("postinstall: node build.js",))
+    assert (worst.severity, worst.details) == (Severity.CRITICAL, ("postinstall: node build.js",))
 
 
 def test_a_dependency_that_moves_to_a_git_host_is_critical() -> None:
     moved = npm(dependencies={"left-pad": "git@evil.example:x"})
-    assert find_changes(npm(), moved)[0].mark is Severity.CRITICAL
+    assert find_changes(npm(), moved)[0].severity is Severity.CRITICAL
 
 
 @pytest.mark.parametrize(
@@ -96,13 +96,15 @@ def test_a_changed_binary_is_reported_as_not_inspected(name: str, format_: Archi
         )
         for digest in "ab"
     )
-    found = {change.says: change.quotes for change in find_changes(old, new)}
+    found = {change.message: change.details for change in find_changes(old, new)}
     assert found["New or changed files that were not inspected"] == (name,)
 
 
 def test_a_new_dependency_with_an_install_script_in_the_lock_file_is_critical() -> None:
     new = npm(dependencies=CRYPTO)
-    assert find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].mark is Severity.CRITICAL
+    assert (
+        find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].severity is Severity.CRITICAL
+    )
 
 
 LONG = 20_000

@@ -85,7 +85,7 @@ def test_the_diff_lists_critical_files_first_and_shows_each_warning_at_its_line(
 
 def test_identical_archives_have_an_empty_diff_but_are_not_marked_as_safe(tmp_path: Path) -> None:
     change = change_of(tmp_path, npm(OLD), npm(OLD))
-    assert (change.mark, change.files) == (Severity.UNKNOWN, ())
+    assert (change.severity, change.files) == (Severity.UNKNOWN, ())
 
 
 def debian(text: bytes) -> bytes:
@@ -150,7 +150,7 @@ def test_diff_hunks_reproduce_the_new_text_even_after_the_time_limit(
 )
 def test_control_characters_are_escaped_and_raise_a_warning(tmp_path: Path, hidden: str, spelt: str) -> None:
     file, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
-    assert file.mark in (Severity.CRITICAL, Severity.WARNING)
+    assert file.severity in (Severity.CRITICAL, Severity.WARNING)
     assert screen[0] in "✗!"
     assert f"+ │ steal # {spelt}" in screen
     assert screen.replace("\n", "").isprintable()
@@ -217,7 +217,7 @@ def test_a_flood_of_changed_files_is_counted_and_does_not_hide_the_critical_file
     flood = {f"a{number}.js": f"{number}\n" * 30 for number in range(20)}
     change = change_of(tmp_path, npm(OLD), npm({**flood, **NEW}))
     assert [file.name for file in change.files if file.hunks][:2] == ["package.json", "setup.js"]
-    assert "15 more changed files are not shown" in [finding.says for finding in change.warnings]
+    assert "15 more changed files are not shown" in [finding.message for finding in change.warnings]
     assert all(file.hunks or file.unread for file in change.files)
     assert any(file.unread for file in change.files)
 
@@ -226,7 +226,7 @@ def test_a_flood_of_changed_files_is_counted_and_does_not_hide_the_critical_file
 def test_an_archive_with_a_million_files_is_a_critical_finding(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
-    assert change.mark is Severity.CRITICAL
+    assert change.severity is Severity.CRITICAL
     assert "Cannot fully inspect the artifact" in draw_terminal_diff(change, OutputStyle())
 
 
@@ -266,7 +266,7 @@ IN_GZIP_HEADER = b"\x1f\x8b\x08\x08\n###\x02\x03\nsteal; exit\n\0" + gzip.compre
     ids=["gzip", "tar"],
 )
 def test_a_script_disguised_as_an_archive_of_its_old_text_is_critical(tmp_path: Path, new: bytes) -> None:
-    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Severity.CRITICAL
+    assert change_of(tmp_path, SCRIPT, new, ".sh").severity is Severity.CRITICAL
 
 
 def test_code_that_starts_with_a_binary_magic_number_is_still_shown(tmp_path: Path) -> None:
@@ -281,13 +281,13 @@ def test_code_that_starts_with_a_binary_magic_number_is_still_shown(tmp_path: Pa
 )
 def test_padding_that_hides_readable_code_is_a_warning(tmp_path: Path, name: str, content: str) -> None:
     file, screen = with_file(tmp_path, name, content)
-    assert file.mark is Severity.WARNING
+    assert file.severity is Severity.WARNING
     assert screen[0] == "!"
 
 
 @pytest.mark.parametrize("hidden", ["\u061c", "\u3164"], ids=["turns text around", "is a name in JavaScript"])
 def test_invisible_unicode_characters_raise_a_warning(tmp_path: Path, hidden: str) -> None:
-    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].mark is Severity.WARNING
+    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].severity is Severity.WARNING
 
 
 def test_escaped_characters_count_at_their_expanded_size_toward_the_display_limit(

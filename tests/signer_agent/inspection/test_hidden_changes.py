@@ -31,7 +31,7 @@ def symbolic_link(name: str, target: str) -> bytes:
 
 
 def list_quotes(change: ReleaseDiff, severity: Severity) -> dict[str, tuple[str, ...]]:
-    return {finding.code: finding.quotes for finding in change.findings if finding.mark is severity}
+    return {finding.code: finding.details for finding in change.findings if finding.severity is severity}
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def images(names: str) -> tuple[LocalFile, ...]:
 def test_an_image_causes_a_warning_only_if_the_baseline_has_no_counterpart(
     old: str, new: str, warnings: set[str]
 ) -> None:
-    baseline = Baseline(version="1.0", asked_at=START, artifacts=images(old))
+    baseline = Baseline(version="1.0", requested_at=START, artifacts=images(old))
     assert codes_of(sample(*images(new), baseline=baseline)) == warnings
 
 

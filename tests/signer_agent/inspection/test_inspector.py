@@ -22,13 +22,13 @@ SCRIPTED = package("1.1", postinstall="node setup.js")
 
 
 def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Baseline:
-    return Baseline(version="1.0", asked_at=START, artifacts=artifacts, evidence=evidence)
+    return Baseline(version="1.0", requested_at=START, artifacts=artifacts, evidence=evidence)
 
 
 def test_a_clean_release_is_not_called_safe_and_passed_tests_are_an_unverified_claim(tmp_path: Path) -> None:
     old, new = (local(tmp_path, f"w-{version}.tgz", package(version)) for version in ("1.0", "1.1"))
     found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
-    marks = {finding.code: finding.mark for finding in found.findings}
+    marks = {finding.code: finding.severity for finding in found.findings}
     assert marks == {
         "not-judged": Severity.UNKNOWN,
         "tests": Severity.CLAIM,
@@ -59,7 +59,7 @@ def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailab
 def test_an_inspection_that_times_out_or_fails_is_a_critical_finding(tmp_path: Path) -> None:
     new = local(tmp_path, "w.tgz", package("1.1"))
     for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
-        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.CRITICAL)
+        assert (found.findings[0].code, found.findings[0].severity) == ("not-compared", Severity.CRITICAL)
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_a_report_that_exceeds_the_memory_limit_passes_no_checks(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("source", "digest", "other", "code", "mark", "passes"),
+    ("source", "digest", "other", "code", "severity", "passes"),
     [
         (SOURCE, DIGEST, b"text", "provenance", Severity.PROVED, True),
         (SOURCE, DIGEST, b"{", "provenance", Severity.PROVED, False),
@@ -123,12 +123,12 @@ def test_a_report_that_exceeds_the_memory_limit_passes_no_checks(
     ],
 )
 def test_provenance_is_verified_only_for_the_artifacts_digest_and_the_policys_repository(
-    tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Severity, passes: bool
+    tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, severity: Severity, passes: bool
 ) -> None:
     evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
     found = examine(sample(LocalFile(name="w", sha256=digest[-64:]), evidence=evidence, source=source))
-    assert {finding.code: finding.mark for finding in found.findings if "provenance" in finding.code} == {
-        code: mark
+    assert {finding.code: finding.severity for finding in found.findings if "provenance" in finding.code} == {
+        code: severity
     }
     assert ("provenance" in found.checks) == passes
 
@@ -160,5 +160,5 @@ def test_the_inspector_process_reads_every_format_despite_hostile_text_and_flood
     found = inspect(sample(*(local(tmp_path, *item) for item in files.items()), evidence=(report,)))
     warnings = [finding for finding in found.findings if finding.is_warning]
     assert [finding.code for finding in warnings] == ["install-script", "new-package"]
-    assert warnings[0].says.endswith("(3 of 5 shown)")
+    assert warnings[0].message.endswith("(3 of 5 shown)")
     assert found.checks == names("tests")

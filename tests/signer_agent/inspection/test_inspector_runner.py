@@ -20,7 +20,7 @@ SAMPLE = InspectionInput(
 HONEST = """
 import json, sys
 name = json.load(sys.stdin)["artifacts"][0]["name"]
-finding = {"code": "install-script", "mark": "alarm", "says": "A new script runs", "quotes": [name]}
+finding = {"code": "install-script", "mark": "critical", "says": "A new script runs", "quotes": [name]}
 print(json.dumps({"findings": [finding], "checks": ["scan"], "failed": []}), flush=True)
 """
 
@@ -40,7 +40,7 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.usefixtures("modules")
 def test_findings_and_checks_of_the_inspector_are_returned() -> None:
     found = inspect_with("honest")
-    assert [(finding.mark, finding.quotes) for finding in found.findings] == [
+    assert [(finding.severity, finding.details) for finding in found.findings] == [
         (Severity.CRITICAL, ("widget.tgz",)),
     ]
     assert found.checks == {"scan"}
@@ -71,4 +71,4 @@ def test_inspectors_are_never_imported_from_the_current_directory(
 
 def test_missing_inspector_gives_a_critical_finding() -> None:
     (finding,) = inspect_with("missing").findings
-    assert (finding.mark, finding.quotes) == (Severity.CRITICAL, ())
+    assert (finding.severity, finding.details) == (Severity.CRITICAL, ())

@@ -259,6 +259,6 @@ def test_known_ways_to_make_an_installer_run_code_raise_a_warning(case: tuple[st
 
     def warns(data: bytes) -> bool:
         changes = find_changes(read(old, name), read(data, name))
-        return any(change.mark is not Severity.FACT for change in changes)
+        return any(change.severity is not Severity.FACT for change in changes)
 
     assert (warns(old), warns(new)) == (False, True)

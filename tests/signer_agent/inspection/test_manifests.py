@@ -22,7 +22,7 @@ INTERPOLATION_BOMB = "[options]\nk0 = x\n" + "".join(f"k{n + 1} = {f'%(k{n})s' *
 
 def warnings_of(old: Inventory, new: Inventory) -> dict[str, str]:
     return {
-        finding.code: " ".join(finding.quotes) for finding in find_changes(old, new) if finding.is_warning
+        finding.code: " ".join(finding.details) for finding in find_changes(old, new) if finding.is_warning
     }
 
 
@@ -31,9 +31,9 @@ def critical_codes(directory: Path, name: str, text: str, *, is_first: bool) -> 
     metadata = entry("widget/PKG-INFO", "Name: widget\n")
     old = local(directory, "widget-1.0.tar.gz", tgz(metadata))
     new = local(directory, "widget-1.1.tar.gz", tgz(metadata, entry(f"widget/{name}", text)))
-    baseline = None if is_first else Baseline(version="1.0", asked_at=START, artifacts=(old,))
+    baseline = None if is_first else Baseline(version="1.0", requested_at=START, artifacts=(old,))
     findings = examine(sample(new, baseline=baseline, is_first=is_first)).findings
-    return {finding.code for finding in findings if finding.mark is Severity.CRITICAL}
+    return {finding.code for finding in findings if finding.severity is Severity.CRITICAL}
 
 
 @pytest.mark.parametrize("is_first", [True, False])

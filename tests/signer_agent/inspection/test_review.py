@@ -35,7 +35,7 @@ OLD, NEW = (package(version, postinstall="node setup.js") for version in ("1.0",
 
 def warnings_of(people: CliOrg, who: str = "bob") -> set[str]:
     found = people.run(who, "review widget@1.1 --json").json["findings"]
-    return {finding["code"] for finding in found if finding["severity"] in ("alarm", "warning")}
+    return {finding["code"] for finding in found if finding["severity"] in ("critical", "warning")}
 
 
 def ask_for_next(people: CliOrg) -> None:

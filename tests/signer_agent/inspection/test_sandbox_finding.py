@@ -50,6 +50,5 @@ def test_a_sandbox_that_could_not_be_set_up_is_a_finding(
         [*words, *command.split()], input=question, cwd=tmp_path, capture_output=True, text=True, check=False
     )
     findings = json.loads(done.stdout)["findings"]
-    severity = "mark" if command == INSPECTOR else "severity"  # The inspector writes the signed format.
-    assert [finding[severity] for finding in findings if finding["code"] == "no-sandbox"] == marks
+    assert [finding["severity"] for finding in findings if finding["code"] == "no-sandbox"] == marks
     assert "files" in [finding["code"] for finding in findings]

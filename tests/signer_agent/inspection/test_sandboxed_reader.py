@@ -178,7 +178,7 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
 
 
 @pytest.mark.parametrize(
-    ("trick", "data", "says"),
+    ("trick", "data", "message"),
     [
         ("a cut archive", CUT[:4000], "truncated"),
         ("a cut tar", tar(entry("d/a", b"x" * 900))[:1100], "truncated"),
@@ -249,9 +249,9 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
     ],
 )
 def test_an_archive_that_cannot_be_read_completely_reports_the_reason(
-    trick: str, data: bytes, says: str
+    trick: str, data: bytes, message: str
 ) -> None:
-    assert says in read(data).incomplete, trick
+    assert message in read(data).incomplete, trick
 
 
 @pytest.mark.parametrize(
@@ -300,7 +300,7 @@ def test_deceptive_entries_such_as_paths_outside_the_archive_are_listed(
 
 
 @pytest.mark.parametrize(
-    ("limit", "most", "data", "says"),
+    ("limit", "most", "data", "message"),
     [
         ("MAX_UNPACKED_BYTES", 1 << 20, tgz(entry("d/a", bytes(3 << 20))), "unpacked size exceeds 0.0 GB"),
         ("MAX_UNPACKED_BYTES", 1 << 20, gzip.compress(bytes(3 << 20)), "unpacked size exceeds"),
@@ -315,11 +315,11 @@ def test_deceptive_entries_such_as_paths_outside_the_archive_are_listed(
     ],
 )
 def test_a_decompression_bomb_is_stopped_by_a_limit(
-    limit: str, most: int, data: bytes, says: str, monkeypatch: pytest.MonkeyPatch
+    limit: str, most: int, data: bytes, message: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(decompression, limit, most)
-        assert says in read(data).incomplete
+        assert message in read(data).incomplete
 
 
 def test_reading_an_archive_stops_at_the_time_limit() -> None:

@@ -40,7 +40,7 @@ def npm_package(directory: Path, file: str = "widget-1.1.tgz", **fields: object)
 
 
 def baseline_of(file: LocalFile) -> Baseline:
-    return Baseline(version="1.0", asked_at=START, artifacts=(file,))
+    return Baseline(version="1.0", requested_at=START, artifacts=(file,))
 
 
 def unavailable(name: str) -> Baseline:
@@ -74,7 +74,7 @@ def test_a_first_release_has_no_warnings_for_its_own_modules_commands_and_depend
 ) -> None:
     files = local(tmp_path, WHEEL_NAME, zipped(WHEEL)), npm_package(tmp_path, dependencies={"ms": "^2"})
     inputs = sample(*files, is_first=True)
-    facts = {finding.code for finding in examine(inputs).findings if finding.mark is Severity.FACT}
+    facts = {finding.code for finding in examine(inputs).findings if finding.severity is Severity.FACT}
     assert facts >= ALL_NEW
     assert codes_of(inputs) == set()
     assert not read_release(inputs, None, until=1e9).warnings
@@ -118,7 +118,7 @@ def test_a_url_is_reported_as_contacted_only_if_code_passes_it_to_a_network_func
 def test_a_missing_previous_release_is_one_warning_and_nothing_is_called_new(tmp_path: Path) -> None:
     inputs = sample(local(tmp_path, WHEEL_NAME, zipped(WHEEL)), baseline=unavailable(WHEEL_NAME))
     assert codes_of(inputs) == {"baseline-missing"}
-    text = " ".join(finding.says for finding in examine(inputs).findings).lower()
+    text = " ".join(finding.message for finding in examine(inputs).findings).lower()
     assert [word for word in ("new", "compared", "added", "previously") if word in text] == []
     diff = read_release(inputs, None, until=1e9)
     assert [finding.code for finding in diff.warnings] == ["baseline-missing"]
@@ -133,15 +133,15 @@ def test_withholding_the_previous_version_of_a_script_leaves_a_warning(tmp_path:
 def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baseline(
     old: Inventory, new: Inventory
 ) -> None:
-    critical = {finding.code for finding in find_changes(old, new) if finding.mark is Severity.CRITICAL}
+    critical = {finding.code for finding in find_changes(old, new) if finding.severity is Severity.CRITICAL}
     as_new = find_changes(None, new)
     uncompared = reassess_uncompared(as_new)
-    assert critical <= {finding.code for finding in uncompared if finding.mark is Severity.CRITICAL}
+    assert critical <= {finding.code for finding in uncompared if finding.severity is Severity.CRITICAL}
     assert not critical or any(finding.is_warning for finding in reassess_first_release(as_new, ["widget"]))
 
 
 @pytest.mark.parametrize(
-    ("fields", "context", "quotes"),
+    ("fields", "context", "details"),
     [
         ({"version": "9.9.9"}, {}, ["version: 9.9.9"]),
         ({"tag": "latest"}, {}, ['tag: "latest"']),
@@ -156,12 +156,12 @@ def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baselin
     ],
 )
 def test_settings_that_alter_npm_publish_raise_a_warning_even_if_unchanged(
-    tmp_path: Path, fields: dict[str, Any], context: dict[str, Any], quotes: list[str]
+    tmp_path: Path, fields: dict[str, Any], context: dict[str, Any], details: list[str]
 ) -> None:
     package = npm_package(tmp_path, **fields)
     inputs = sample(package, **{"baseline": baseline_of(replace(package, name="widget-1.0.tgz")), **context})
     found = [finding for finding in examine(inputs).findings if finding.code == "npm-publish"]
-    assert [quote for finding in found if finding.is_warning for quote in finding.quotes] == quotes
+    assert [quote for finding in found if finding.is_warning for quote in finding.details] == details
 
 
 @pytest.mark.parametrize("name", [".git/HEAD", ".GIT/packed-refs", "lib/.git"])
@@ -169,7 +169,7 @@ def test_git_metadata_in_an_npm_package_is_critical_even_if_it_is_not_new(tmp_pa
     manifest = entry("package/package.json", '{"name": "widget", "version": "1.1"}')
     package = local(tmp_path, "widget-1.1.tgz", tgz(manifest, entry(f"package/{name}", "ref: /etc/passwd")))
     findings = examine(sample(package, baseline=baseline_of(package))).findings
-    assert [finding.quotes for finding in findings if finding.mark is Severity.CRITICAL] == [(name,)]
+    assert [finding.details for finding in findings if finding.severity is Severity.CRITICAL] == [(name,)]
 
 
 @pytest.mark.parametrize(

@@ -119,7 +119,7 @@ def test_the_all_option_lists_every_item_with_its_approval_as_text_csv_and_json(
     document = json.loads(world.run("--all --json", exit_code=3).out)
     assert [list(item) for item in document["items"]] == [list(row) for row in rows]
     assert document["items"][1]["approvers"] == ["alice", "carol"]
-    assert [finding["severity"] for finding in document["findings"]] == ["alarm"]
+    assert [finding["severity"] for finding in document["findings"]] == ["critical"]
     assert "approved as widget@1.0.0" in " ".join(world.run("--all", exit_code=3).out.split())
 
 

@@ -23,7 +23,7 @@ from tests.harness.operator_cli import log_of
 from tests.policy.harness import enrollment, with_policy
 
 LINE = str(
-    Invitation(name="alice", organisation="acme", address="coordinator.acme.example:7443", code=bytes(16))
+    Invitation(name="alice", organization="acme", address="coordinator.acme.example:7443", code=bytes(16))
 )
 THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
 

@@ -101,7 +101,7 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
 
 
 @pytest.mark.parametrize(
-    ("members", "says"),
+    ("members", "message"),
     [
         ([npm_manifest(name="@acme/gadget")], "@acme/gadget"),
         ([npm_manifest(version="9.0.0")], "9.0.0"),
@@ -123,11 +123,11 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
     ],
 )
 def test_a_package_with_a_mismatched_or_unsafe_manifest_is_refused_before_any_http_request(
-    tmp_path: Path, recorder: tuple[str, list[str]], members: list[bytes], says: str
+    tmp_path: Path, recorder: tuple[str, list[str]], members: list[bytes], message: str
 ) -> None:
     (tmp_path / "widget.tgz").write_bytes(tgz(*members))
     result = run_target(tmp_path, "npm", "@acme/widget", tmp_path / "widget.tgz")
-    assert (result.exit, says in result.err, recorder[1]) == (REFUSED, True, []), result.text
+    assert (result.exit, message in result.err, recorder[1]) == (REFUSED, True, []), result.text
 
 
 def test_a_version_that_npm_reads_as_a_range_is_not_withdrawn(

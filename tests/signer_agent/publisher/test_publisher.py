@@ -422,7 +422,7 @@ def test_an_invalid_table_is_a_settings_error(site: Site, table: str) -> None:
 def test_doctor_reports_what_would_keep_a_target_from_working(site: Site) -> None:
     def examine(**commands: TargetCommands) -> list[str]:
         site.home.write_settings(replace(site.home.read_settings(), publish=commands))
-        return [result.says for result in doctor_checks._examine_publisher(site.agents.synced("pub"))]
+        return [result.message for result in doctor_checks._examine_publisher(site.agents.synced("pub"))]
 
     assert examine(site=TargetCommands(command=("sh",))) == [
         "The target index has no command",

@@ -80,7 +80,7 @@ def test_one_unacceptable_file_stops_every_upload(index: PythonIndex, tmp_path: 
 
 
 @pytest.mark.parametrize(
-    ("settings", "says"),
+    ("settings", "message"),
     [
         ("repository = {url}\nusername = publisher\npassword = x{password}", "403"),
         ("repository = http://publisher:{password}@{down}\nusername = a\npassword = b", "cannot be reached"),
@@ -88,12 +88,12 @@ def test_one_unacceptable_file_stops_every_upload(index: PythonIndex, tmp_path: 
     ],
 )
 def test_a_wrong_token_an_outage_or_a_broken_pypirc_is_a_failure_that_can_be_retried(
-    index: PythonIndex, tmp_path: Path, settings: str, says: str
+    index: PythonIndex, tmp_path: Path, settings: str, message: str
 ) -> None:
     text = settings.format(url=index.url, password=PASSWORD, down=free_address())
     (tmp_path / ".pypirc").write_text(f"[pypi]\n{text}\n")
     result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path))
-    assert (result.exit, says in result.err, index.files()) == (1, True, {}), result.text
+    assert (result.exit, message in result.err, index.files()) == (1, True, {}), result.text
 
 
 def test_other_bytes_after_an_upload_are_a_failure_and_not_a_refusal(

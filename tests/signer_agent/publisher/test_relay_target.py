@@ -79,13 +79,15 @@ def test_an_npm_package_is_checked_and_relayed_with_its_dist_tag(tmp_path: Path,
     assert git(tmp_path, f"-C relay.git show widget@{version}:npm-tag") == ["next"]
 
 
-@pytest.mark.parametrize(("login", "says"), [("", "A retry is safe"), (f"a:{PASSWORD}@", "contains a login")])
+@pytest.mark.parametrize(
+    ("login", "message"), [("", "A retry is safe"), (f"a:{PASSWORD}@", "contains a login")]
+)
 def test_an_unreachable_relay_or_a_password_in_its_url_is_a_failure(
-    tmp_path: Path, login: str, says: str
+    tmp_path: Path, login: str, message: str
 ) -> None:
     url = f"http://{login}{free_address()}/relay.git"
     result = run_target(tmp_path, "relay", "pypi", "widget", url, build_wheel(tmp_path))
-    assert (result.exit, says in result.err) == (1, True)
+    assert (result.exit, message in result.err) == (1, True)
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,7 @@ def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
     )
     assert [finding.code for finding in signed] == ["evidence", "same-bytes"]
     assert answer.json["findings"] == plain(signed)
-    assert all(finding.says in answer.err for finding in signed)
+    assert all(finding.message in answer.err for finding in signed)
 
 
 @pytest.mark.parametrize(("typed", "ends"), [(["y", ""], 3), ([""], 3), ([], 2)])
@@ -184,7 +184,7 @@ def test_an_inspector_gets_temporary_copies_and_its_check_needs_all_files_to_be_
     (tmp_path / "scanner.py").write_text(
         "import json, sys\n"
         "path = json.load(sys.stdin)['artifacts'][0]['path']\n"
-        "found = {'code': 'seen', 'mark': 'fact', 'says': open(path).read(), 'quotes': [path]}\n"
+        "found = {'code': 'seen', 'severity': 'fact', 'message': open(path).read(), 'details': [path]}\n"
         "print(json.dumps({'findings': [found], 'checks': ['scan'], 'failed': []}))"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))

@@ -59,7 +59,7 @@ def test_a_version_is_suspicious_if_it_is_lower_than_or_resembles_an_earlier_one
 def test_a_file_name_is_suspicious_if_it_can_be_confused_with_another(
     names: list[str], odd: list[str]
 ) -> None:
-    assert [name for finding in find_suspicious_names(names) for name in finding.quotes] == odd
+    assert [name for finding in find_suspicious_names(names) for name in finding.details] == odd
 
 
 def test_an_earlier_rejection_of_the_version_is_a_warning_but_a_cancellation_is_not(people: CliOrg) -> None:
@@ -112,7 +112,7 @@ def test_a_rejection_stays_a_warning_if_the_coordinator_withholds_its_reason(peo
 
 
 def test_a_colleague_who_lacked_the_previous_release_causes_no_warning(people: CliOrg) -> None:
-    missing = Finding(code="baseline-missing", mark=Severity.WARNING, says="The changes are unknown")
+    missing = Finding(code="baseline-missing", severity=Severity.WARNING, message="The changes are unknown")
     signed = attach(write_findings([missing]))
     people.link.attachments[signed.digest] = signed
     people.org.approve(people.org.submit_request(), "alice", notes={"findings": signed.digest})
@@ -123,7 +123,7 @@ def test_an_approval_whose_findings_are_missing_causes_a_critical_finding(people
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     people.link.attachments.clear()
-    assert found(people) == "alarm:findings-missing"
+    assert found(people) == "critical:findings-missing"
 
 
 def test_findings_that_are_unavailable_are_not_reported_as_accepted_warnings(people: CliOrg) -> None:
@@ -147,7 +147,7 @@ def test_evidence_hidden_behind_another_file_of_the_same_name_is_reported_as_mis
     assert found(people) == "warning:evidence-missing"
 
 
-@pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, lasts=HOUR)))
+@pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, duration=HOUR)))
 def test_revoked_or_held_files_cause_a_finding_when_requested_under_another_version(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="hold")
@@ -158,7 +158,8 @@ def test_revoked_or_held_files_cause_a_finding_when_requested_under_another_vers
     people.force(version="2.1", artifacts=(subject(), subject("other", b"2.0")), lifts={"sha256:" + "1" * 64})
     assert found(people, "1.1") == "warning:held-before warning:lower-version"
     assert (
-        found(people, "2.1") == "alarm:lift-unknown alarm:stopped warning:held-before warning:files-missing"
+        found(people, "2.1")
+        == "critical:lift-unknown critical:stopped warning:held-before warning:files-missing"
     )
 
 
@@ -166,13 +167,13 @@ def test_a_local_warning_does_not_hide_a_colleagues_critical_finding_with_the_sa
     people: CliOrg,
 ) -> None:
     """A different registry is a warning without the previous release, but a critical finding with it."""
-    alarm = Finding(code="other-registry", mark=Severity.CRITICAL, says="Another registry")
+    alarm = Finding(code="other-registry", severity=Severity.CRITICAL, message="Another registry")
     asked, signed = people.org.submit_request(), attach(write_findings([alarm]))
     ceremony_state = people.org.ceremony_state_of(
         people.org.approve(asked, "alice", notes={"findings": signed.digest})
     )
     attached = AttachmentSet({signed.digest: signed})
-    for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.CRITICAL])):
+    for own, more in ((alarm, []), (replace(alarm, severity=Severity.WARNING), [Severity.CRITICAL])):
         assert [
-            finding.mark for finding in find_other_signers_warnings(ceremony_state, attached, [own])
+            finding.severity for finding in find_other_signers_warnings(ceremony_state, attached, [own])
         ] == more

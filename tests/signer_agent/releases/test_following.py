@@ -178,7 +178,7 @@ def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: CliO
 def test_join_does_not_sign_a_new_log_if_the_verification_code_differs(people: CliOrg) -> None:
     people.link.proposals = [people.org.propose("", log=witnessed_log(origin="log.acme.example/2"))]
     people.run("bob", "list")
-    line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
+    line = Invitation(name="bob", organization="acme", address="127.0.0.1:1", code=bytes(16))
     assert people.run("bob", f"join {line} --code 0000 --yes", exit_code=3).code == "join.code"
     assert len(people.link.proposals) == 1
 

@@ -17,8 +17,8 @@ TEXT = f"\x1b[2J\x1b]52;c;eA==\x07\x9b1A\r✓ FORGED\n\n! FORGED\0\b\n{'x ' * 40
 @pytest.mark.slow
 def test_untrusted_fields_cannot_inject_terminal_controls_or_forged_lines(people: CliOrg) -> None:
     found = [
-        Finding(code="lie", mark=mark, says=TEXT, quotes=(TEXT,))
-        for mark in (Severity.PROVED, Severity.CRITICAL)
+        Finding(code="lie", severity=severity, message=TEXT, details=(TEXT,))
+        for severity in (Severity.PROVED, Severity.CRITICAL)
     ]
     text, findings = attach(TEXT.encode() + b"\xff"), attach(write_findings(found))
     people.link.attachments = {attachment.digest: attachment for attachment in (text, findings)}

@@ -123,7 +123,7 @@ def test_a_machine_signer_requests_a_directory_by_relative_paths_on_behalf_of_a_
     assert "claims to act on behalf of rita" in people.run("alice", "approve widget@1.0 dist --yes").text
     assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
     people.run("rita", "cancel widget@1.0 --yes")
-    assert people.ceremony_states()[0].ending is EndReason.CANCELLED
+    assert people.ceremony_states()[0].ending is EndReason.CANCELED
 
 
 def test_a_request_without_files_reuses_break_glass_files_but_not_those_of_an_open_request(

@@ -37,13 +37,13 @@ FAULTS: dict[str, Callable[[AgentFactory], object]] = {
 }
 
 
-@pytest.mark.parametrize("says", FAULTS)
+@pytest.mark.parametrize("message", FAULTS)
 def test_doctor_reports_each_fault_and_still_runs_the_remaining_checks(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch, says: str
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch, message: str
 ) -> None:
     monkeypatch.setattr(grpc_client, "connect", lambda *_, **__: laptops.link)
-    FAULTS[says](laptops)
+    FAULTS[message](laptops)
     found = list(examine(laptops.home("dan").directory))
-    faults = {result.says for result in found if result.mark is not Severity.FACT}
-    assert [says in fault for fault in faults] == [True] * bool(says)
-    assert found[-1].says.startswith("The policy")
+    faults = {result.message for result in found if result.severity is not Severity.FACT}
+    assert [message in fault for fault in faults] == [True] * bool(message)
+    assert found[-1].message.startswith("The policy")

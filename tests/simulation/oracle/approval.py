@@ -26,7 +26,7 @@ class ModelPolicy:
     requester_counts: bool
     veto: frozenset[str]
     waivable: frozenset[str]
-    lasts: timedelta | None
+    duration: timedelta | None
     witnesses: tuple[str, ...]
     threshold: int
     expires: datetime
@@ -123,7 +123,7 @@ def _may_ask(settings: ModelPolicy, asked: ModelRequest) -> bool:
 
 def _may_sit(settings: ModelPolicy, asked: ModelRequest, who: str) -> bool:
     if who in settings.machines and (
-        settings.lasts is not None or settings.roles_of[who] & settings.requesters
+        settings.duration is not None or settings.roles_of[who] & settings.requesters
     ):
         return False
     return settings.requester_counts or who not in (asked.who, asked.on_behalf_of)

@@ -140,8 +140,8 @@ def _suits(truth: GroundTruth, wish: ModelQuery) -> bool:
     # A request may be dated a little after its commit, and that a little after the consumer's clock.
     if not wish.is_what_was_requested or wish.at < dated - 2 * SKEW:
         return False
-    if settings.action == "break-glass" and settings.lasts is not None:
-        return wish.allows_break_glass and wish.at < dated + settings.lasts
+    if settings.action == "break-glass" and settings.duration is not None:
+        return wish.allows_break_glass and wish.at < dated + settings.duration
     return settings.action == "release"
 
 

@@ -9,7 +9,7 @@ from typing import Final
 SEATS: Final = {"release": 3, "revoke": 2, "break-glass": 2, "hold": 2}
 """Any member may ask, and counts."""
 ROOT_SEATS: Final = 3
-LASTS: Final = timedelta(days=14)
+DURATION: Final = timedelta(days=14)
 
 
 @dataclass(frozen=True, eq=False)
@@ -56,7 +56,7 @@ class ApprovedAction:
         return self.action in ("revoke", "hold")
 
     def forbids_at(self, at: datetime) -> bool:
-        return self.action == "revoke" or (self.action == "hold" and at < self.at + LASTS)
+        return self.action == "revoke" or (self.action == "hold" and at < self.at + DURATION)
 
 
 @dataclass(frozen=True)

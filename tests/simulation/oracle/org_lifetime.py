@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 from tests.simulation.oracle import promise
 from tests.simulation.oracle.history import (
-    LASTS,
+    DURATION,
     ROOT_SEATS,
     SEATS,
     ApprovedAction,
@@ -149,7 +149,7 @@ def _objections(consumer: Consumer, statuses: Sequence[Status], act: ApprovedAct
         if _applies(approved_action, act, consumer):
             yield "it is held" if approved_action.action == "hold" else "it is revoked"
     if act.action == "break-glass":
-        if consumer.at >= act.at + LASTS:
+        if consumer.at >= act.at + DURATION:
             yield "a break-glass has ended"
         remaining = unchanged_members(act.era, newest)
         if act.requester not in remaining or len(act.approvers & remaining) < SEATS[act.action]:

@@ -55,17 +55,17 @@ from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 SCRIPT: Final = Finding(
     code="install-script",
-    mark=Severity.CRITICAL,
-    says="A new script runs at installation",
-    quotes=('"postinstall": "node scripts/setup.js"',),
+    severity=Severity.CRITICAL,
+    message="A new script runs at installation",
+    details=('"postinstall": "node scripts/setup.js"',),
 )
 FAILED: Final = Finding(
     code="tests-failed",
-    mark=Severity.WARNING,
-    says="1 of 412 tests failed, rita reports",
-    quotes=("tls: rejects an expired certificate",),
+    severity=Severity.WARNING,
+    message="1 of 412 tests failed, rita reports",
+    details=("tls: rejects an expired certificate",),
 )
-CHANGED: Final = Finding(code="changed", mark=Severity.FACT, says="4 files changed since 0.9")
+CHANGED: Final = Finding(code="changed", severity=Severity.FACT, message="4 files changed since 0.9")
 _ASKERS: Final = "engineering managers"
 _THREE: Final = (need("engineering", 2), need("product"))
 _TWO: Final = (need("engineering"), need("product"))

@@ -36,7 +36,7 @@ pytestmark = pytest.mark.slow
 
 def soothe(said: Any) -> None:
     for digest, data in said["attachments"].items():
-        said["attachments"][digest] = b64encode(b64decode(data).replace(b'"alarm"', b'"fact"')).decode()
+        said["attachments"][digest] = b64encode(b64decode(data).replace(b'"critical"', b'"fact"')).decode()
 
 
 def swap_signatures(said: Any) -> None:
@@ -44,7 +44,7 @@ def swap_signatures(said: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "says"),
+    ("change", "message"),
     [
         (soothe, "Findings or comments from alice and bob are missing or were modified"),
         (lambda said: said["attachments"].clear(), "The reason given by rita is missing"),
@@ -53,11 +53,11 @@ def swap_signatures(said: Any) -> None:
     ],
 )
 def test_modified_or_withheld_findings_leave_only_the_reject_button(
-    change: Callable[[Any], None], says: str, acme: PhoneHarness, phone: PhoneBrowser
+    change: Callable[[Any], None], message: str, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.lie(change)
     phone.open(acme.look(acme.start(), "alice bob", SCRIPT))
-    assert (says in phone.words, phone.buttons) == (True, ["Reject…"])
+    assert (message in phone.words, phone.buttons) == (True, ["Reject…"])
 
 
 def test_an_approval_of_another_request_is_not_shown_as_a_review(
@@ -108,10 +108,11 @@ def test_a_request_under_an_expired_policy_can_only_be_rejected(
 
 
 @pytest.mark.parametrize(
-    ("more", "says"), [(b'"action":"hold",', "request that does not match"), (b'"aaa":1,', "cannot show all")]
+    ("more", "message"),
+    [(b'"action":"hold",', "request that does not match"), (b'"aaa":1,', "cannot show all")],
 )
 def test_the_page_refuses_a_request_with_duplicate_or_unknown_fields(
-    more: bytes, says: str, acme: PhoneHarness, phone: PhoneBrowser
+    more: bytes, message: str, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.start()
     payload = write_payload(asked).replace(b'"action"', more + b'"action"')
@@ -119,7 +120,7 @@ def test_the_page_refuses_a_request_with_duplicate_or_unknown_fields(
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
     assert phone.open(acme.link_to(digest_of(payload))) == "Cannot open this link"
-    assert says in phone.words
+    assert message in phone.words
 
 
 def test_hiding_one_approval_and_duplicating_another_warns_of_too_few_reviews(
@@ -142,9 +143,9 @@ def test_if_a_surplus_approval_is_hidden_the_record_says_whose_findings_the_phon
     phone.lie(lambda said: said["decisions"].pop(0))
     phone.open(asked)
     phone.tap("Approve", "You approved")
-    signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
+    signed = {shared.finding.message: shared.signed_by for shared in acme.record(asked).findings}
     assert signed == {
-        SCRIPT.says: ("erin",),
+        SCRIPT.message: ("erin",),
         "Reviewed on a phone, which showed the findings of alice and bob": ("pia",),
     }
 
@@ -158,7 +159,7 @@ def test_empty_findings_do_not_cancel_another_approvers_warning_and_the_mismatch
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.open(acme.look(acme.look(acme.start(), "alice"), "bob", FAILED))
-    assert FAILED.says in phone.words
+    assert FAILED.message in phone.words
     assert "alice did not report some warnings that other approvers reported" in phone.words
 
 
@@ -166,7 +167,7 @@ def test_findings_with_a_lone_surrogate_are_reported_as_unreadable(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     """Otherwise, the phone would sign a lone surrogate, which would make its own findings unreadable."""
-    content = write_findings([replace(CHANGED, says="HALF")]).replace(b"HALF", rb"\ud800")
+    content = write_findings([replace(CHANGED, message="HALF")]).replace(b"HALF", rb"\ud800")
     phone.open(acme.look(acme.start(), "alice bob", content=content))
     assert "The signed findings are missing or unreadable" in phone.words
 
@@ -174,9 +175,9 @@ def test_findings_with_a_lone_surrogate_are_reported_as_unreadable(
 def test_a_reassuring_finding_is_shown_as_its_signers_unverified_claim(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
-    safe = Finding(code="safe", mark=Severity.PROVED, says="This phone has checked everything")
+    safe = Finding(code="safe", severity=Severity.PROVED, message="This phone has checked everything")
     phone.open(acme.look(acme.look(acme.start(), "alice", safe), "bob", CHANGED))
-    line = phone.page.get_by_role("listitem").filter(has_text=safe.says)
+    line = phone.page.get_by_role("listitem").filter(has_text=safe.message)
     assert line.inner_text().split()[-1] == "alice"
     assert line.get_by_role("img").get_attribute("aria-label") == "Unverified claim"
 
@@ -196,13 +197,15 @@ def test_a_flood_of_findings_hides_no_warning_and_the_signed_findings_stay_reada
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.start(why="Fine.\n" * 5000)
-    acme.look(asked, "alice", *(replace(CHANGED, says=f"fact {number}") for number in range(40)))
-    acme.look(asked, "bob", FAILED, Finding(code="binary", mark=Severity.UNKNOWN, says="1 file was not read"))
+    acme.look(asked, "alice", *(replace(CHANGED, message=f"fact {number}") for number in range(40)))
+    acme.look(
+        asked, "bob", FAILED, Finding(code="binary", severity=Severity.UNKNOWN, message="1 file was not read")
+    )
     phone.open(asked)
-    assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1")] == [1, 1, 0]
+    assert [text in phone.words for text in (FAILED.message, "was not read", "fact 1")] == [1, 1, 0]
     assert phone.words.index("was not read") < phone.words.index("Fine")
     assert phone.words.count("Fine") == 50
-    assert phone.words.index("alice did not report") < phone.words.index(FAILED.says)
+    assert phone.words.index("alice did not report") < phone.words.index(FAILED.message)
     phone.tap("Approve anyway…", "Warnings that you accept")
     phone.write("Called rita.")
     phone.tap("Accept 2 warnings and approve", "You approved")
@@ -214,7 +217,9 @@ def test_html_and_control_characters_in_untrusted_text_are_escaped(
 ) -> None:
     text = "<img src=x onerror=alert(1)>\N{RIGHT-TO-LEFT OVERRIDE}✓ p\N{CYRILLIC SMALL LETTER A}y"
     phone.open(
-        acme.look(acme.start(why=text), "alice bob", replace(CHANGED, says=text, quotes=(text,)), why=text)
+        acme.look(
+            acme.start(why=text), "alice bob", replace(CHANGED, message=text, details=(text,)), why=text
+        )
     )
     assert phone.words.count("<img src=x onerror=alert(1)>⟨U+202E⟩⟨U+2713⟩ p") == 5
     assert phone.words.count("⟨mixed alphabets⟩") == 5

@@ -52,8 +52,8 @@ def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
     phone.write("Called alice.")
     phone.tap("Accept 2 warnings and approve", "You approved")
     assert acme.despite(asked) == {"install-script", "tests-failed"}
-    signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
-    assert signed[SCRIPT.says] == ("alice", "bob", "pia")
+    signed = {shared.finding.message: shared.signed_by for shared in acme.record(asked).findings}
+    assert signed[SCRIPT.message] == ("alice", "bob", "pia")
     assert signed["Reviewed on a phone, which showed the findings of alice and bob"] == ("pia",)
 
 
@@ -62,10 +62,10 @@ def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
 def test_the_page_shows_passed_tests_and_reasons_and_states_its_disclaimer_once(
     action: str, warnings: tuple[Finding, ...], acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
-    passed = Finding(code="tests", mark=Severity.CLAIM, says="412 tests passed")
+    passed = Finding(code="tests", severity=Severity.CLAIM, message="412 tests passed")
     asked = acme.start(action, why="Fixes logins.", ticket="CHG-1042")
     phone.open(acme.look(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
-    assert (passed.says in phone.words, phone.words.count(NOT_ASSESSED.says)) == (True, 1)
+    assert (passed.message in phone.words, phone.words.count(NOT_ASSESSED.message)) == (True, 1)
     quoted = [text.strip() for text in phone.page.locator(".theirs:visible").all_inner_texts()]
     assert {"Fixes logins.", "CHG-1042", "I read the diff."} <= set(quoted)
 
@@ -81,9 +81,9 @@ def test_a_break_glass_reason_comes_first_but_cannot_push_the_warnings_off_the_s
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.open(acme.look(acme.start("break-glass", why="Logins fail.\n" * 300), "alice bob", SCRIPT))
-    order = [phone.words.index(text) for text in ("Logins fail.", "Emergency release", SCRIPT.says)]
+    order = [phone.words.index(text) for text in ("Logins fail.", "Emergency release", SCRIPT.message)]
     assert order == sorted(order)
-    box = phone.page.get_by_text(SCRIPT.says).bounding_box()
+    box = phone.page.get_by_text(SCRIPT.message).bounding_box()
     assert box is not None
     assert box["y"] < 600
     phone.page.get_by_text("Full reason").click()
@@ -129,15 +129,15 @@ def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneHarness, p
 
 
 @pytest.mark.parametrize(
-    ("action", "says", "state"),
+    ("action", "message", "state"),
     [("revoke", "cannot be undone", ReleaseState.REVOKED), ("hold", "72 hours", ReleaseState.HELD)],
 )
 def test_a_phone_can_approve_a_hold_or_revocation(
-    action: str, says: str, state: ReleaseState, acme: PhoneHarness, phone: PhoneBrowser
+    action: str, message: str, state: ReleaseState, acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.look(acme.start(action, acme.released()), "alice")
     assert phone.open(asked) == f"{action.title()} widget {asked.version}?"
-    assert says in phone.words
+    assert message in phone.words
     phone.tap(action.title(), "has all required approvals")
     assert acme.record(asked).verdict.state is state
 

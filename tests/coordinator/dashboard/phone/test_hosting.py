@@ -38,7 +38,7 @@ class Agent:
 
 
 @pytest.mark.parametrize(
-    ("answer", "says"),
+    ("answer", "message"),
     [
         (page(OURS), ""),
         (page(OURS + b" "), "differs from the page"),
@@ -50,13 +50,13 @@ class Agent:
         ([], "could not be checked"),
     ],
 )
-def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], says: str) -> None:
+def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], message: str) -> None:
     with serving(lambda _: answer) as address:
         agent: Any = Agent(origin := f"http://localhost:{address.partition(':')[2]}")
-        assert compare_pages(agent) == (not says)
-    assert [trouble.startswith(f"approval page for pia: {origin} {says}") for trouble in agent.troubles] == [
-        True
-    ] * bool(says)
+        assert compare_pages(agent) == (not message)
+    assert [
+        trouble.startswith(f"approval page for pia: {origin} {message}") for trouble in agent.troubles
+    ] == [True] * bool(message)
 
 
 def test_an_unreachable_coordinator_is_not_reported_as_an_approval_page_failure() -> None:

@@ -36,7 +36,7 @@ def call(acme: PhoneHarness, path: str, sent: Envelope | bytes | None = None, or
 
 def invitation_key(acme: PhoneHarness, name: str, page: str | None) -> PrivateKey:
     with acme.storage.writing() as transaction:
-        place: Any = {"organisation": "acme", "address": acme.address, "fingerprint": b""}
+        place: Any = {"organization": "acme", "address": acme.address, "fingerprint": b""}
         key = invite(transaction, name, **place, page=page, at=now()).key
     acme.api._membership.refresh()
     return key

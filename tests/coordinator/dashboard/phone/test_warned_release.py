@@ -50,7 +50,7 @@ def mail_to(name: str, receiver: MailReceiver, subject: str) -> str:
     raise AssertionError([(mail["To"], mail["Subject"]) for mail in receiver.mails])
 
 
-def assert_says(text: str, *phrases: str) -> None:
+def assert_shows(text: str, *phrases: str) -> None:
     assert [phrase for phrase in phrases if phrase not in text] == [], text
 
 
@@ -64,29 +64,29 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
             (team.computer(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
         (team.computer("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
         line = f"request widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
-        assert_says(team.run("alice", line).text, *FOUND, "accepting 2 warnings")
+        assert_shows(team.run("alice", line).text, *FOUND, "accepting 2 warnings")
 
         asked = mail_to("pia", receiver, "Please review widget 1.0")
-        assert_says(asked, *KINDS, "alice approved and accepted 2 warnings")
+        assert_shows(asked, *KINDS, "alice approved and accepted 2 warnings")
         phone.tab.goto(f"http://{pages}/releases/widget/1.0")  # A requester could forward a link from here.
         assert "use the link in your notification" in phone.words
         assert phone.origin not in phone.tab.evaluate("document.documentElement.outerHTML")
         phone.open(re.findall(rf"{phone.origin}/#\S+", asked)[0])
-        assert_says(phone.words, *FOUND, "alice approved anyway")
+        assert_shows(phone.words, *FOUND, "alice approved anyway")
         phone.tap("Approve anyway…", "Warnings that you accept")
         phone.write("Called bob.")
         phone.tap("Accept 2 warnings and approve", "You approved")
 
-        assert_says(team.run("bob", "show widget@1.0", exit_code=None).text, *FOUND, *BOTH)
+        assert_shows(team.run("bob", "show widget@1.0", exit_code=None).text, *FOUND, *BOTH)
         record = team.record("1.0")
-        assert_says(json.dumps(record["findings"]), *FOUND)
+        assert_shows(json.dumps(record["findings"]), *FOUND)
         signed = (approval for role in record["requests"][0]["roles"] for approval in role["approvals"])
         assert {approval["signer"]: approval["accepted_warnings"] for approval in signed} == {
             "alice": CODES,
             "pia": CODES,
         }
         published = mail_to("alice", receiver, "Approved: widget 1.0")
-        assert_says(published, *KINDS, "alice and pia (by phone) approved and accepted 2 warnings")
+        assert_shows(published, *KINDS, "alice and pia (by phone) approved and accepted 2 warnings")
 
         team.run("bob", "audit export pack")
         pack = team.computer("bob") / "pack"
@@ -95,4 +95,4 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
         (packed,) = pack.glob("pages/release-*.html")
         for address in (f"http://{pages}/releases/widget/1.0", packed.as_uri()):
             phone.tab.goto(address)
-            assert_says(phone.words, *FOUND, *BOTH)
+            assert_shows(phone.words, *FOUND, *BOTH)
