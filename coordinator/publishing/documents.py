@@ -84,8 +84,8 @@ class StatusSigner:
         key = self._writer.keys.key_for(head.state.policy.log)
         payload = write_payload(status)
         file = write_file(StatusFile(signed=signed, status=sign_payload(payload, key)))
-        # The size limits prevent this failure, except in a log that an earlier version wrote. The last
-        # readable status file must then stay in place, because it still has the earlier revocations.
+        # The size limits should prevent this failure. If one of their estimates is wrong, the last
+        # readable status file must stay in place, because it still has the earlier revocations.
         try:
             for data in (file, payload):
                 read_json(data, max_bytes=MAX_DOCUMENT_BYTES)

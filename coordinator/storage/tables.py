@@ -21,8 +21,10 @@ from quorumseal.errors import UserFacingError
 from quorumseal.terminal.untrusted_text import shell_quote
 
 FORMAT: Final = 1
-VERSION: Final = 2
+VERSION: Final = 3
 """The schema version. It also covers the formats of labels, key-value items, and the snapshot."""
+OLDEST_VERSION: Final = 3
+"""The oldest schema that can be upgraded. Only early release candidates wrote older ones."""
 
 metadata: Final = MetaData(naming_convention={"pk": "%(table_name)s_key"})
 # SQLite uses a primary key as the row ID only if the column's type is exactly INTEGER.
@@ -119,6 +121,7 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
     row = connection.execute(columns).first() if identity.name in names else None
     if row is None or row.version < 1:
         raise incomplete()
+    check_upgradable(row.version)
     if row.format != FORMAT or row.version > VERSION:
         raise newer_database()
     if expected not in (None, row.organization):
@@ -132,6 +135,16 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
     if not required <= names or not _ends_at_its_head(connection):
         raise incomplete()
     return str(row.organization)
+
+
+def check_upgradable(version: int | None) -> None:
+    """Refuse a schema version for which there is no migration."""
+    if version in range(1, OLDEST_VERSION):
+        raise UserFacingError(
+            "coordinator.database_format",
+            "this database or backup is from an earlier release candidate, and cannot be upgraded",
+            "It was not changed. Use the version that wrote it, or create a new organization.",
+        )
 
 
 def newer_database() -> UserFacingError:

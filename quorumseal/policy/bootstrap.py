@@ -90,7 +90,7 @@ def draft_log_change(
         seen=state.witness_state.head,
         expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else default_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
-        notes=replace(settings, at_once=None, blocks=blocks, unblocks=None, earlier_releases=None).to_json(),
+        notes=replace(settings, blocks=blocks, unblocks=None, earlier_releases=None).to_json(),
     )
     inherited = () if origin == policy.log.origin else outcomes_of(state, history)
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)

@@ -72,7 +72,7 @@ def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
         rules=policy.rules,
         release_keys=policy.release_keys,
         settings=replace(
-            settings, agents=(), at_once=None, blocks=None, unblocks=None, holders=None, earlier_releases=None
+            settings, agents=(), blocks=None, unblocks=None, holders=None, earlier_releases=None
         ),
         expires=policy.expires,
     )

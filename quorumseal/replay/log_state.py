@@ -18,7 +18,7 @@ from datetime import datetime
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, Document, read_file, write_file
-from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of, read_body
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, read_body
 from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.signers import Key
@@ -445,17 +445,14 @@ class Snapshot(Document, kw_only=True):
     """The right edge of the Merkle tree, as in ``Frontier.nodes``."""
     at: datetime
     head: Digest
-    settled_head: Digest | None = None
-    settled: int = 0
-    """Instead of ``settled_head``, an earlier version wrote the number of outcomes that it covers."""
+    settled_head: Digest
     open: tuple[Digest, ...]
     interrupted: tuple[Interruption, ...] | None = None
     blocked: frozenset[Digest]
     votes: tuple[BlockVote, ...]
     witnessing: CosignatureTracker
     unconfirmed: PendingConfirmations | None = None
-    outcome_bytes: int | None = None
-    """This is missing from a snapshot that an earlier version wrote, and is then computed from the store."""
+    outcome_bytes: int
     revocation_bytes: int | None = None
 
 
@@ -500,8 +497,7 @@ def read_snapshot(data: bytes, history: LogHistory) -> LogState:
         opened={},
         outcomes=(),
         head=snapshot.head,
-        settled=snapshot.settled_head
-        or heads_of(list_outcomes(inherited, history, snapshot_end))[snapshot.settled],
+        settled=snapshot.settled_head,
     )
     return LogState(
         witness_state=witness_state,
@@ -516,7 +512,6 @@ def read_snapshot(data: bytes, history: LogHistory) -> LogState:
         cosignatures=snapshot.witnessing,
         unconfirmed=snapshot.unconfirmed or (),
         policy_bytes=logged.file_bytes,
-        outcome_bytes=snapshot.outcome_bytes
-        or outcome_bytes(list_outcomes(inherited, history, snapshot_end)),
+        outcome_bytes=snapshot.outcome_bytes,
         revocation_bytes=snapshot.revocation_bytes or 0,
     )

@@ -224,8 +224,6 @@ class PolicySettings(JsonObject):
     report_within: timedelta = timedelta(days=3)
     """How soon after a break-glass release its report is due."""
     break_glass_per_quarter: int = 3
-    at_once: bool | None = None
-    """Obsolete and ignored. It stays readable because every policy that 1.0.0rc1 signed contains it."""
     unblocks: Annotated[frozenset[Digest], Bounds(1)] | None = None
     """The IDs of the keys whose block ends when this policy is adopted. No later policy inherits them."""
     demo: Annotated[bool, JsonName("drill")] = False

@@ -4,5 +4,5 @@
 ``files`` reads regular files up to a maximum size and writes files atomically. ``settings`` builds on it to
 load the TOML settings of the coordinator and the agent. ``http_client`` sends requests to untrusted servers,
 and enforces one deadline for each whole request. ``business_time`` applies the system's time zones to
-durations, and ``services`` runs background threads.
+durations, and ``services`` runs background threads. ``sqlite_files`` reads the version of a database.
 """

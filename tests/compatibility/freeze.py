@@ -40,7 +40,12 @@ def main() -> None:
     target = _PROJECT / "tests/compatibility" / VERSION
     if target.exists():
         sys.exit(f"The fixtures for {VERSION} already exist, and existing fixtures must not change.")
-    server = os.environ["QUORUMSEAL_TEST_POSTGRESQL"]
+    freeze(target, os.environ["QUORUMSEAL_TEST_POSTGRESQL"])
+    print(f"Saved the fixtures in {target}")
+
+
+def freeze(target: Path, server: str | None) -> None:
+    """Create the directory ``target`` with the fixtures. Without a PostgreSQL server, it has no dump."""
     with tempfile.TemporaryDirectory() as computers, tempfile.TemporaryDirectory() as scratch:
         frozen = Path(scratch)
         with open_process_org(Path(computers)) as team:
@@ -55,11 +60,11 @@ def main() -> None:
                     path for part in patterns.split() for path in team.directory.glob(f"{source}/{part}")
                 ):
                     shutil.copyfile(file, frozen / name / file.name)
-            (frozen / "postgresql.sql").write_text(_dump(team, server))
+            if server:
+                (frozen / "postgresql.sql").write_text(_dump(team, server))
         calls = ["build", "--exclude-source-info", "-o", str(frozen / "calls.binpb")]
         subprocess.run([Path(sys.executable).with_name("buf"), *calls], cwd=_PROJECT, check=True)
         shutil.copytree(frozen, target, copy_function=shutil.copyfile)
-    print(f"Saved the fixtures in {target}")
 
 
 def _create_organization(team: ProcessOrg) -> None:

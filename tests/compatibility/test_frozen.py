@@ -5,6 +5,7 @@ In every set of fixtures, widget 1.0 is valid, 1.1 is revoked, and 1.2 is waitin
 """
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -16,6 +17,7 @@ import pytest
 
 import quorumseal
 from quorumseal.cli.main import main
+from tests.compatibility.freeze import freeze
 from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
 from tests.harness.fake_clock import set_clock
 from tests.harness.process_org import OPERATOR, ProcessOrg
@@ -23,7 +25,16 @@ from tests.verifier_go.programs import PROJECT, programs
 
 VERDICTS = [("1.0", 0, None), ("1.1", 4, "release.revoked")]
 each_version = pytest.mark.parametrize("frozen", FROZEN, ids=lambda directory: directory.name)
-each_upgradable_version = pytest.mark.parametrize("frozen", UPGRADABLE, ids=lambda directory: directory.name)
+
+
+@pytest.fixture(scope="session", params=[*(directory.name for directory in UPGRADABLE), "current"])
+def upgradable(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return each complete set of fixtures, and a new set, which shows that freezing still works."""
+    if request.param != "current":
+        return Path(__file__).with_name(request.param)
+    target = tmp_path_factory.mktemp("frozen") / "current"
+    freeze(target, os.environ.get("QUORUMSEAL_TEST_POSTGRESQL"))
+    return target
 
 
 def words_for(frozen: Path, version: str) -> list[str]:
@@ -71,26 +82,29 @@ def test_the_go_verifier_gives_the_expected_results_for_saved_consumer_fixtures(
 
 
 @pytest.mark.slow
-@each_upgradable_version
-def test_the_grpc_api_has_no_breaking_change(frozen: Path) -> None:
-    words = [str(Path(sys.executable).with_name("buf")), "breaking", "--against", str(frozen / "calls.binpb")]
+def test_the_grpc_api_has_no_breaking_change(upgradable: Path) -> None:
+    words = [
+        str(Path(sys.executable).with_name("buf")),
+        "breaking",
+        "--against",
+        str(upgradable / "calls.binpb"),
+    ]
     ended = subprocess.run(words, cwd=PROJECT, capture_output=True, text=True, check=False)
     assert ended.returncode == 0, ended.stdout + ended.stderr
 
 
 @pytest.mark.slow
-@each_upgradable_version
 def test_a_saved_coordinator_and_agent_home_can_finish_the_open_release(
-    frozen: Path, team: ProcessOrg
+    upgradable: Path, team: ProcessOrg
 ) -> None:
-    thaw(frozen, team)
-    shutil.copytree(frozen / "consumer", team.computer("consumer"), dirs_exist_ok=True)
+    thaw(upgradable, team)
+    shutil.copytree(upgradable / "consumer", team.computer("consumer"), dirs_exist_ok=True)
     team.build("1.2")
-    set_clock(team, soon_after(frozen) - datetime.now(UTC))
+    set_clock(team, soon_after(upgradable) - datetime.now(UTC))
     record = team.run(
-        "carol", f"show widget@1.1 --from {frozen / 'log.transfer'} --json", exit_code=None
+        "carol", f"show widget@1.1 --from {upgradable / 'log.transfer'} --json", exit_code=None
     ).json
-    assert fields_of(json.loads((frozen / "record.json").read_bytes())) <= fields_of(record["record"])
+    assert fields_of(json.loads((upgradable / "record.json").read_bytes())) <= fields_of(record["record"])
     team.serve()
     team.run("carol", "approve widget@1.2 --yes")
     team.publish("widget@1.2", by="carol")
@@ -98,22 +112,21 @@ def test_a_saved_coordinator_and_agent_home_can_finish_the_open_release(
 
 
 @pytest.mark.slow
-@each_upgradable_version
 def test_a_coordinator_serves_the_saved_postgresql_dump(
-    frozen: Path, team: ProcessOrg, postgresql_url: str
+    upgradable: Path, team: ProcessOrg, postgresql_url: str
 ) -> None:
     """This test only reads, because the database server's clock cannot be set back to the fixtures' date."""
     import psycopg
 
     with psycopg.connect(postgresql_url) as connection:
-        connection.execute((frozen / "postgresql.sql").read_bytes())
-    directory, home = thaw(frozen, team)
+        connection.execute((upgradable / "postgresql.sql").read_bytes())
+    directory, home = thaw(upgradable, team)
     (directory / "coordinator.db").unlink()
     settings = directory / "coordinator.toml"
     settings.write_text(settings.read_text().replace('"coordinator.db"', f'"{postgresql_url}"'))
     (home / "replica.sqlite").unlink()  # so all that carol shows has come from the dump
-    set_clock(team, soon_after(frozen) - datetime.now(UTC))
+    set_clock(team, soon_after(upgradable) - datetime.now(UTC))
     team.serve(OPERATOR)
-    assert fields_of(json.loads((frozen / "record.json").read_bytes())) <= fields_of(
+    assert fields_of(json.loads((upgradable / "record.json").read_bytes())) <= fields_of(
         team.record("1.1", "carol")
     )

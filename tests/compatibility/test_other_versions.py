@@ -3,19 +3,25 @@
 
 import os
 import shutil
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.messages.errors import explain_to_member
-from signer_agent.home.home import AgentHome
-from signer_agent.replica.database import ReplicaDatabase
-from tests.compatibility.frozen import FROZEN, UPGRADABLE, soon_after, thaw
+from tests.compatibility.frozen import FROZEN, soon_after
+from tests.harness.agents import open_agent_factory
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, token_of
-from tests.harness.process_org import ProcessOrg
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Path:
+    with open_agent_factory(tmp_path) as agents:
+        return agents.synced("carol").home.directory
 
 
 def contents_of(directory: Path) -> dict[Path, bytes]:
@@ -39,10 +45,8 @@ def test_a_file_in_a_newer_format_recommends_upgrading_from_the_original_source(
     ("name", "old", "new"), [("agent.toml", "name =", "later = true\nname ="), ("trust.json", "/v1", "/v2")]
 )
 def test_an_agent_home_from_a_newer_version_is_refused_and_left_unchanged(
-    name: str, old: str, new: str, team: ProcessOrg, capsys: pytest.CaptureFixture[str]
+    name: str, old: str, new: str, home: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    _, home = thaw(UPGRADABLE[0], team)
-    ReplicaDatabase(AgentHome(home)).close()  # A later version would already have migrated the replica.
     (home / name).write_text((home / name).read_text().replace(old, new, 1))
     before = contents_of(home)
     assert main(["list", "--home", str(home)]) in (2, 3)
@@ -85,3 +89,19 @@ def test_an_unrelated_module_named_coordinator_is_reported_and_never_imported(
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
     ended = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert (ended.returncode, "Rename that module" in ended.stderr) == (2, True)
+
+
+@pytest.mark.parametrize("has_crashed", [False, True])
+@pytest.mark.parametrize("command", ["list", "agent token", "key rotate --yes"])
+def test_an_agent_home_from_an_earlier_release_candidate_is_refused_and_left_unchanged(
+    command: str, has_crashed: bool, home: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with closing(sqlite3.connect(home / "replica.sqlite")) as connection:
+        connection.execute("PRAGMA user_version = 4")
+        if has_crashed:  # In this copy, the version is only in the write-ahead log.
+            home = shutil.copytree(home, tmp_path / "crashed")
+    before = contents_of(home)
+    assert main([*command.split(), "--home", str(home)]) in (2, 3)
+    assert "from an earlier release candidate" in " ".join(capsys.readouterr().err.split())
+    changed = {path.name for path, _ in contents_of(home).items() ^ before.items()}
+    assert changed <= ({"replica.sqlite-shm"} if has_crashed else set())  # Any reader rebuilds this index.

@@ -13,6 +13,8 @@ from quorumseal.cli.main import main
 from quorumseal.errors import ExitCode, exit_code_of
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from tests.compatibility.frozen import FROZEN, soon_after
+from tests.harness.agents import open_agent_factory
+from tests.harness.cli_org import CliOrg
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/reference/compatibility.md").read_text(encoding="utf-8")
@@ -57,8 +59,14 @@ def test_json_has_the_promised_fields(version: str, row: str, capsys: pytest.Cap
     assert set(names_in_row(row)) | {"verified"} == set(json.loads(capsys.readouterr().out))
 
 
-def test_a_record_has_the_promised_fields() -> None:
-    assert names_in_row("A release record") == list(json.loads((FROZEN[-1] / "record.json").read_bytes()))
+def test_a_record_has_the_promised_fields(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with open_agent_factory(tmp_path) as agents:
+        people = CliOrg(agents, tmp_path / "work", monkeypatch, capsys)
+        people.org.release("1.0")
+        record = people.run("alice", "show widget@1.0 --json", exit_code=None).json["record"]
+    assert names_in_row("A release record") == list(record)
 
 
 def test_the_compatibility_page_lists_every_stable_grpc_method() -> None:

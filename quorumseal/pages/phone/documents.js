@@ -32,7 +32,7 @@ const DECISION_NOTES = optional({
 })
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */
 const SETTINGS = [
-  'accounts', 'agents', 'approval_order', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'earlier_releases',
+  'accounts', 'agents', 'approval_order', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'earlier_releases',
   'holders', 'jobs', 'max_extensions', 'report_within_seconds', 'shipped', 'sources', 'status_url', 'targets',
   'blocks', 'unblocks', 'veto_window_seconds',
 ]

@@ -1,29 +1,48 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that upgrades are atomic."""
+"""Tests that upgrades are atomic, with an invented older schema and its migration."""
 
 import os
+import sqlite3
 import subprocess
 import sys
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
 from alembic.autogenerate import compare_metadata
 from alembic.migration import MigrationContext
-from sqlalchemy import Connection, Engine, event, func, inspect, select
+from alembic.operations import Operations
+from sqlalchemy import (
+    BigInteger,
+    Column,
+    Connection,
+    Engine,
+    Integer,
+    LargeBinary,
+    MetaData,
+    Table,
+    event,
+    func,
+    inspect,
+    select,
+)
 
 from coordinator.log.backup import restore_backup, write_backup
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.upgrade import upgrade_database
-from coordinator.storage.engines import Engines
+from coordinator.storage import migrations, tables
+from coordinator.storage.engines import Engines, file_of
 from coordinator.storage.postgresql import PROGRAM_NAME, WRITER_LOCK
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
 from coordinator.storage.tables import VERSION, metadata
+from quorumseal.errors import UserFacingError
 from tests.harness.database_org import DatabaseOrg, refuses
 
 pytestmark = pytest.mark.slow
-TO_VERSION_1 = (
+OLD_VERSION = VERSION - 1
+TO_OLD_VERSION = (
     "CREATE TABLE kept AS SELECT entries, checkpoint, snapshot FROM head",
     "DROP TABLE head",
     (
@@ -32,8 +51,25 @@ TO_VERSION_1 = (
     ),
     "INSERT INTO head SELECT * FROM kept",
     "DROP TABLE kept",
-    "UPDATE identity SET version = 1",
+    "UPDATE identity SET version = version - 1",
 )
+
+
+OLD_HEAD = Table(
+    "head",
+    MetaData(naming_convention=metadata.naming_convention),
+    Column("size", BigInteger, primary_key=True, autoincrement=False),
+    Column("checkpoint", LargeBinary, nullable=False),
+    Column("snapshot", LargeBinary, nullable=False),
+)
+
+
+def give_head_a_constant_key(operations: Operations) -> None:
+    with operations.batch_alter_table("head") as head:
+        head.drop_constraint("head_key", type_="primary")
+        head.alter_column("size", new_column_name="entries")
+        head.add_column(Column("one", Integer, nullable=False, server_default="1"))
+        head.create_primary_key("head_key", ["one"])
 
 
 def execute(database: str, *statements: str) -> None:
@@ -54,10 +90,13 @@ def head_of(database: str) -> LogHead | None:
 
 
 @pytest.fixture
-def older(db_org: DatabaseOrg) -> str:
+def older(db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.setattr(tables, "OLDEST_VERSION", OLD_VERSION)
+    monkeypatch.setitem(migrations._MIGRATIONS, OLD_VERSION, give_head_a_constant_key)
+    monkeypatch.setitem(migrations._OLD_TABLES, OLD_VERSION, {"head": OLD_HEAD})
     db_org.release()
     db_org.stop()
-    execute(db_org.database, *TO_VERSION_1)
+    execute(db_org.database, *TO_OLD_VERSION)
     return db_org.database
 
 
@@ -82,14 +121,14 @@ def test_an_interrupted_upgrade_changes_nothing_and_a_retry_produces_the_current
     with refuses("coordinator.database_older"):
         Storage(older, "acme")
 
-    (tmp_path / ".acme-version-1.backup.00.draft").touch()  # An interrupted backup leaves such a file.
+    (tmp_path / f".acme-version-{OLD_VERSION}.backup.00.draft").touch()  # An interrupted backup leaves this.
     upgrade_database(older, "acme", tmp_path)
     assert {name for name, rows in rows_of(older).items() if rows != before[name]} == {"head", "identity"}
     with closing(Engines(older)) as engines, engines.reading() as connection:
         assert compare_metadata(MigrationContext.configure(connection), metadata) == []
         assert inspect(connection).get_pk_constraint("head")["constrained_columns"] == ["one"]
     (backup,) = tmp_path.glob("*backup*")
-    assert rows_of(str(backup)) == before | {"identity": {(1, 1, "acme", "")}}
+    assert rows_of(str(backup)) == before | {"identity": {(1, OLD_VERSION, "acme", "")}}
     db_org.restart()
     db_org.release("2.0")
 
@@ -97,7 +136,7 @@ def test_an_interrupted_upgrade_changes_nothing_and_a_retry_produces_the_current
 def test_an_older_database_is_backed_up_unchanged_and_upgraded_on_restore(older: str, tmp_path: Path) -> None:
     head = write_backup(older, tmp_path / "backup", "acme")
     kept = (tmp_path / "backup").read_bytes()
-    assert read_version(older, "acme") == 1
+    assert read_version(older, "acme") == OLD_VERSION
     restore_backup(older, tmp_path / "backup", "acme")
     assert head is not None
     assert (head_of(older), (tmp_path / "backup").read_bytes()) == (head, kept)
@@ -111,7 +150,7 @@ def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older:
     execute(older, "DELETE FROM labels")
     with refuses("coordinator.incomplete"):
         upgrade_database(older, "acme", tmp_path)
-    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (1, [])
+    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (OLD_VERSION, [])
 
 
 def test_an_upgrade_is_refused_while_an_older_coordinator_or_standby_is_running(
@@ -127,7 +166,7 @@ def test_an_upgrade_is_refused_while_an_older_coordinator_or_standby_is_running(
                 with engines.reading() as connection, refuses("coordinator.running"):
                     connection.execute(select(sign))
                     upgrade_database(older, "acme", tmp_path)
-    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (1, [])
+    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (OLD_VERSION, [])
 
 
 def test_a_running_process_refuses_reads_and_writes_after_a_newer_version_upgrades_the_schema(
@@ -145,3 +184,32 @@ def test_a_running_process_refuses_reads_and_writes_after_a_newer_version_upgrad
 def test_only_a_migration_loads_alembic() -> None:
     program = "import sys, coordinator.server.coordinator; sys.exit('alembic' in sys.modules)"
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_database_or_backup_from_an_earlier_release_candidate_is_refused_and_left_unchanged(
+    database_url: str, tmp_path: Path, version: int
+) -> None:
+    Storage(database_url, "acme", create=True).close()
+    current, old, file = tmp_path / "current.backup", tmp_path / "old.backup", file_of(database_url)
+    for backup in (current, old):
+        write_backup(database_url, backup, "acme")
+    for database in (database_url, str(old)):
+        execute(database, f"UPDATE identity SET version = {version}")  # noqa: S608
+    with closing(sqlite3.connect(old)) as connection:
+        connection.execute("PRAGMA journal_mode = DELETE")  # An ordinary connection would change this.
+
+    def contents() -> object:
+        return old.read_bytes(), file.read_bytes() if file else rows_of(database_url)
+
+    before, refused = contents(), partial(pytest.raises, UserFacingError, match="earlier release candidate")
+    for database in (database_url, str(old)):
+        with refused():
+            upgrade_database(database, "acme", tmp_path)
+        with refused():
+            write_backup(database, tmp_path / "new.backup", "acme")
+        with refused():
+            restore_backup(database, current, "acme")
+    with refused():
+        restore_backup(str(tmp_path / "new.db"), old, "acme")
+    assert contents() == before

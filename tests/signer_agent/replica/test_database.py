@@ -27,7 +27,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "no database": (lambda file: file.write_bytes(b"junk" * 1000), "home.damaged"),
     "cut short": (lambda file: file.write_bytes(file.read_bytes()[:10_000]), "home.damaged"),
     "another program's": (running("PRAGMA application_id = 7"), "home.damaged"),
-    "newer": (running(f"PRAGMA user_version = {len(database._MIGRATIONS) + 1}"), "home.format"),
+    "newer": (running(f"PRAGMA user_version = {max(database._MIGRATIONS) + 1}"), "home.format"),
     "a broken snapshot": (running("UPDATE snapshot SET data = x'00'"), "home.damaged"),
     "a broken entry": (running("UPDATE entries SET data = x'00'"), "home.damaged"),
     "lost entries": (running("DELETE FROM entries"), "home.damaged"),
@@ -89,12 +89,16 @@ def test_a_migration_makes_a_backup_is_atomic_and_locks_out_the_older_program(
     assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))
     unsent = service.replica.database.run("SELECT * FROM journal")
     with monkeypatch.context() as newer:
-        newer.setattr(database, "_MIGRATIONS", (*released, ["DROP TABLE journal", "broken off"]))
+        newer.setattr(
+            database, "_MIGRATIONS", released | {max(released) + 1: ["DROP TABLE journal", "broken off"]}
+        )
         assert code_of(lambda: laptops.open("dan"))
-        newer.setattr(database, "_MIGRATIONS", (*released, ["ALTER TABLE journal RENAME TO unsent"]))
+        newer.setattr(
+            database, "_MIGRATIONS", released | {max(released) + 1: ["ALTER TABLE journal RENAME TO unsent"]}
+        )
         assert laptops.open("dan").replica.database.run("SELECT * FROM unsent") == unsent != []
     assert code_of(service.replica.database.writing().__enter__) == "home.format"
-    backup = service.home.directory / f"replica-version-{len(released)}.backup"
+    backup = service.home.directory / f"replica-version-{max(released)}.backup"
     assert backup.stat().st_mode & 0o077 == 0
     with closing(sqlite3.connect(backup)) as copy:
         assert copy.execute("SELECT * FROM journal").fetchall() == unsent
