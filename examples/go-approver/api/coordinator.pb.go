@@ -346,11 +346,11 @@ func (x *RequestReleaseForJobResponse) GetUploadToken() string {
 // The input of CallAddOn, which is experimental.
 type CallAddOnRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name of the add-on.
+	// The name of the service.
 	AddOn string `protobuf:"bytes,1,opt,name=add_on,json=addOn,proto3" json:"add_on,omitempty"`
-	// The message, in a format that the add-on defines.
+	// The message, in a format that the service defines.
 	Message []byte `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// How long to wait for the add-on's response. The maximum is 60 seconds.
+	// How long to wait for the service's response. The maximum is 60 seconds.
 	MaxWait       *durationpb.Duration `protobuf:"bytes,3,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -410,7 +410,7 @@ func (x *CallAddOnRequest) GetMaxWait() *durationpb.Duration {
 // The result of CallAddOn, which is experimental.
 type CallAddOnResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The add-on's response. It is empty if the add-on did not respond in time.
+	// The service's response. It is empty if the service did not respond in time.
 	Message       []byte `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -832,14 +832,14 @@ type GetBundleResponse struct {
 	StatusFile []byte `protobuf:"bytes,3,opt,name=status_file,json=statusFile,proto3" json:"status_file,omitempty"`
 	// The locations where the coordinator has published these files.
 	PublishedLocations []string `protobuf:"bytes,4,rep,name=published_locations,json=publishedLocations,proto3" json:"published_locations,omitempty"`
-	// The files that add-ons generated for other verification tools, by path ("ADD_ON/NAME"). They are returned
+	// The signatures and timestamps for other verification tools, by path ("KIND/NAME"). They are returned
 	// only while the release is valid.
 	SidecarFiles map[string][]byte `protobuf:"bytes,5,rep,name=sidecar_files,json=sidecarFiles,proto3" json:"sidecar_files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The add-ons that have not yet delivered their output for this release. Each value is the reason for the
-	// delay, or is empty if the delivery is still in progress.
-	PendingAddOns map[string]string `protobuf:"bytes,6,rep,name=pending_add_ons,json=pendingAddOns,proto3" json:"pending_add_ons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The kinds of sidecar files that are not yet published for this release. Each value is the reason for the
+	// delay, or is empty if the work is still in progress.
+	PendingSidecars map[string]string `protobuf:"bytes,6,rep,name=pending_sidecars,json=pendingSidecars,proto3" json:"pending_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetBundleResponse) Reset() {
@@ -907,9 +907,9 @@ func (x *GetBundleResponse) GetSidecarFiles() map[string][]byte {
 	return nil
 }
 
-func (x *GetBundleResponse) GetPendingAddOns() map[string]string {
+func (x *GetBundleResponse) GetPendingSidecars() map[string]string {
 	if x != nil {
-		return x.PendingAddOns
+		return x.PendingSidecars
 	}
 	return nil
 }
@@ -3252,7 +3252,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\brequests\x18\x01 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\brequests\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"9\n" +
 	"\x10GetBundleRequest\x12%\n" +
-	"\x0erequest_digest\x18\x01 \x01(\tR\rrequestDigest\"\xdf\x03\n" +
+	"\x0erequest_digest\x18\x01 \x01(\tR\rrequestDigest\"\xe6\x03\n" +
 	"\x11GetBundleResponse\x12\x1f\n" +
 	"\vbundle_name\x18\x01 \x01(\tR\n" +
 	"bundleName\x12\x16\n" +
@@ -3260,12 +3260,12 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\vstatus_file\x18\x03 \x01(\fR\n" +
 	"statusFile\x12/\n" +
 	"\x13published_locations\x18\x04 \x03(\tR\x12publishedLocations\x12[\n" +
-	"\rsidecar_files\x18\x05 \x03(\v26.quorumseal_api.v1.GetBundleResponse.SidecarFilesEntryR\fsidecarFiles\x12_\n" +
-	"\x0fpending_add_ons\x18\x06 \x03(\v27.quorumseal_api.v1.GetBundleResponse.PendingAddOnsEntryR\rpendingAddOns\x1a?\n" +
+	"\rsidecar_files\x18\x05 \x03(\v26.quorumseal_api.v1.GetBundleResponse.SidecarFilesEntryR\fsidecarFiles\x12d\n" +
+	"\x10pending_sidecars\x18\x06 \x03(\v29.quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntryR\x0fpendingSidecars\x1a?\n" +
 	"\x11SidecarFilesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a@\n" +
-	"\x12PendingAddOnsEntry\x12\x10\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1aB\n" +
+	"\x14PendingSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa3\x01\n" +
 	"\x0eReadLogRequest\x12\x16\n" +
@@ -3522,7 +3522,7 @@ var file_quorumseal_api_v1_coordinator_proto_goTypes = []any{
 	(*Envelope_Signature)(nil),           // 36: quorumseal_api.v1.Envelope.Signature
 	nil,                                  // 37: quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
 	nil,                                  // 38: quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
-	nil,                                  // 39: quorumseal_api.v1.GetBundleResponse.PendingAddOnsEntry
+	nil,                                  // 39: quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
 	(*ReleaseRecord_Verdict)(nil),        // 40: quorumseal_api.v1.ReleaseRecord.Verdict
 	(*ReleaseRecord_Request)(nil),        // 41: quorumseal_api.v1.ReleaseRecord.Request
 	(*ReleaseRecord_Role)(nil),           // 42: quorumseal_api.v1.ReleaseRecord.Role
@@ -3546,7 +3546,7 @@ var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
 	35, // 5: quorumseal_api.v1.ListReleasesResponse.releases:type_name -> quorumseal_api.v1.ReleaseRecord
 	0,  // 6: quorumseal_api.v1.ListOpenRequestsResponse.requests:type_name -> quorumseal_api.v1.Envelope
 	38, // 7: quorumseal_api.v1.GetBundleResponse.sidecar_files:type_name -> quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
-	39, // 8: quorumseal_api.v1.GetBundleResponse.pending_add_ons:type_name -> quorumseal_api.v1.GetBundleResponse.PendingAddOnsEntry
+	39, // 8: quorumseal_api.v1.GetBundleResponse.pending_sidecars:type_name -> quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
 	51, // 9: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
 	0,  // 10: quorumseal_api.v1.GetPolicyResponse.roots:type_name -> quorumseal_api.v1.Envelope
 	0,  // 11: quorumseal_api.v1.GetPolicyResponse.policy:type_name -> quorumseal_api.v1.Envelope

@@ -94,7 +94,7 @@ type CoordinatorServiceClient interface {
 	// Submits the public keys of a new signer, or the replacement keys of an existing signer.
 	Enroll(ctx context.Context, in *EnrollRequest, opts ...grpc.CallOption) (*EnrollResponse, error)
 	// Experimental: this RPC and its messages are outside the compatibility promise, so any version may change
-	// or remove them. Sends a message to an add-on that runs in the coordinator, and can wait for the response.
+	// or remove them. Sends a message to a service that runs in the coordinator, and can wait for the response.
 	CallAddOn(ctx context.Context, in *CallAddOnRequest, opts ...grpc.CallOption) (*CallAddOnResponse, error)
 }
 
@@ -330,7 +330,7 @@ type CoordinatorServiceServer interface {
 	// Submits the public keys of a new signer, or the replacement keys of an existing signer.
 	Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error)
 	// Experimental: this RPC and its messages are outside the compatibility promise, so any version may change
-	// or remove them. Sends a message to an add-on that runs in the coordinator, and can wait for the response.
+	// or remove them. Sends a message to a service that runs in the coordinator, and can wait for the response.
 	CallAddOn(context.Context, *CallAddOnRequest) (*CallAddOnResponse, error)
 	mustEmbedUnimplementedCoordinatorServiceServer()
 }

@@ -498,7 +498,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using compare' -l html -d 'write th
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -l source -xka "(__fish_complete_path (commandline -ct))" -d 'list content that is not in this Git repository or commit first'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'the earlier version; if omitted, all contents count as new'
-complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 1' -ka "(__fish_complete_path (commandline -ct))" -d 'the artifact to inspect: a file, or an image as REGISTRY/NAME:TAG'
+complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 1' -ka "(__fish_complete_path (commandline -ct))" -d 'the file to inspect'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a approval-page -d 'Generate the web page for approving on a phone'
 complete -c quorumseal -n '_shtab_quorumseal_using approval-page' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using approval-page' -l json -d 'print the result as JSON'
