@@ -155,7 +155,7 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
             link=None,
         )
         try:
-            channel.deliver(message, at=at)
+            channel.send(message, at=at)
         except SendError as error:  # One rejected address must not keep the message from the others.
             failures.append(error)
             if error.is_down:
