@@ -3,18 +3,18 @@
 
 from quorumseal.frozen import replace
 from quorumseal.statements.notes import Evidence, Extension, Report
-from tests.auditor.harness import AuditHarness
+from tests.auditor.harness import auditable_org
 from tests.harness.documents import DAY, HOUR, names, need, revoked_keys, signer
-from tests.harness.in_memory_org import POLICY, witnessed_log
-from tests.harness.org_with_findings import BUILT, SCRIPT
+from tests.harness.findings import BUILT, SCRIPT
+from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
 
 SCANNED = replace(
     POLICY.rules[0], quorum=(need("engineering"), need("security", 1, "scan")), waivable=names("scan")
 )
 
 
-def eventful() -> AuditHarness:
-    org = AuditHarness()
+def eventful() -> InMemoryOrg:
+    org = auditable_org()
     evidence = (Evidence(name="tests.xml", attachment=org.attach("<tests/>")),)
     org.release("1.0", notes=org.request_notes("The first", evidence=evidence))
 

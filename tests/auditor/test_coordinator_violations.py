@@ -14,14 +14,14 @@ from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.statements.notes import Extension, KeyBlock, PublisherConfirmation, RequestNotes
-from tests.auditor.harness import AuditHarness, ask, check
+from tests.auditor.harness import ask, auditable_org, check
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
-from tests.harness.in_memory_org import ROLES, witnessed_log
+from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import secret
 from tests.harness.publishers import confirm, seen_in, with_targets
 
 
-def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
+def force_approvals(org: InMemoryOrg, asked: Request, by: str = "alice carol") -> Request:
     for label in by.split():
         org.force(
             "statement", approval(label, asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
@@ -29,82 +29,82 @@ def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") 
     return asked
 
 
-def force_commit(org: AuditHarness, asked: Request) -> None:
+def force_commit(org: InMemoryOrg, asked: Request) -> None:
     org.force("commit", None, asked)
     org.force("status", {"head": org.state.witness_state.head})
 
 
-def force_request(org: AuditHarness, asked: Request) -> Request:
+def force_request(org: InMemoryOrg, asked: Request) -> Request:
     org.force("statement", sign(asked, asked.signer).to_json(), asked)
     return asked
 
 
-def skip_veto_window(org: AuditHarness) -> None:
+def skip_veto_window(org: InMemoryOrg) -> None:
     force_commit(org, org.approve(org.submit_request("rita", "break-glass")))
 
 
-def count_late_approval(org: AuditHarness) -> None:
+def count_late_approval(org: InMemoryOrg) -> None:
     asked = org.approve(org.submit_request(notes=RequestNotes(deadline=org.now + HOUR).to_json()), "alice")
     org.now += 2 * HOUR
     force_commit(org, force_approvals(org, asked, "carol"))
 
 
-def count_blocked_key(org: AuditHarness) -> None:
+def count_blocked_key(org: InMemoryOrg) -> None:
     org.block("dan", "alice bob")
     force_commit(org, force_approvals(org, org.submit_request(), "alice dan"))
 
 
-def exceed_quota(org: AuditHarness) -> None:
+def exceed_quota(org: InMemoryOrg) -> None:
     for version in "123":
         org.release(version, "break-glass")
     force_request(org, org.draft("rita", "break-glass", "4"))
 
 
-def take_other_bytes(org: AuditHarness) -> None:
+def take_other_bytes(org: InMemoryOrg) -> None:
     org.release()
     force_request(org, org.draft(artifacts=(subject(content=b"other"),)))
 
 
-def withhold_commit(org: AuditHarness) -> None:
+def withhold_commit(org: InMemoryOrg) -> None:
     asked = force_approvals(org, org.submit_request())
     org.now += HOUR
     force_commit(org, asked)
 
 
-def abort_despite_quorum(org: AuditHarness) -> None:
+def abort_despite_quorum(org: InMemoryOrg) -> None:
     org.force("abort", {"ending": "expired"}, force_approvals(org, org.submit_request()))
 
 
-def ignore_veto(org: AuditHarness) -> None:
+def ignore_veto(org: InMemoryOrg) -> None:
     asked = org.submit_request()
     org.force("statement", rejection("carol", asked, org.now, ROLES).to_json(), asked)
 
 
-def ignore_deadline(org: AuditHarness) -> None:
+def ignore_deadline(org: InMemoryOrg) -> None:
     org.submit_request()
     org.now += 4 * DAY
     org.force("status", {"head": org.state.witness_state.head})
 
 
-def ignore_successor(org: AuditHarness) -> None:
+def ignore_successor(org: InMemoryOrg) -> None:
     first = org.submit_request()
     force_request(
         org, org.draft(notes=RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json())
     )
 
 
-def ignore_rival(org: AuditHarness) -> None:
+def ignore_rival(org: InMemoryOrg) -> None:
     org.submit_request("bob", artifacts=(subject(content=b"other"),))
     force_commit(org, force_approvals(org, org.submit_request()))
 
 
-def park_veto(org: AuditHarness) -> None:
+def park_veto(org: InMemoryOrg) -> None:
     asked = org.submit_request()
     org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
 
 
-def note_extension(signer: str, by: str) -> Callable[[AuditHarness], object]:
-    def write(org: AuditHarness) -> None:
+def note_extension(signer: str, by: str) -> Callable[[InMemoryOrg], object]:
+    def write(org: InMemoryOrg) -> None:
         asked = org.submit_request()
         said = Extension(signer=signer, signed_at=org.now, request=asked.digest, deadline=org.now + 5 * DAY)
         org.force("note", sign(said, by).to_json(), asked)
@@ -112,7 +112,7 @@ def note_extension(signer: str, by: str) -> Callable[[AuditHarness], object]:
     return write
 
 
-def skip_daily_status(org: AuditHarness) -> None:
+def skip_daily_status(org: InMemoryOrg) -> None:
     org.now += 2 * DAY
     org.submit_request()
     org.submit_request(version="2.0")
@@ -159,7 +159,7 @@ ATTACKS = [
 
 @pytest.mark.slow
 def test_hourly_status_entries_and_a_gap_of_a_few_hours_are_not_violations() -> None:
-    org = AuditHarness(log=witnessed_log("alice ci"))
+    org = auditable_org(log=witnessed_log("alice ci"))
     for _ in range(48):
         org.wait(HOUR)
         org.cosign_checkpoint("ci")
@@ -172,9 +172,9 @@ def test_hourly_status_entries_and_a_gap_of_a_few_hours_are_not_violations() -> 
 @pytest.mark.slow
 @pytest.mark.parametrize(("attack", "codes", "words"), ATTACKS, ids=[row[2] for row in ATTACKS])
 def test_each_kind_of_coordinator_rule_violation_is_reported_with_its_code(
-    attack: Callable[[AuditHarness], object], codes: str, words: str
+    attack: Callable[[InMemoryOrg], object], codes: str, words: str
 ) -> None:
-    attack(org := AuditHarness())
+    attack(org := auditable_org())
     answer = check(org)
     assert (answer.exit, bool(re.match(r"✗ acme's log shows \d rule violation", answer.out))) == (3, True)
     assert words in answer.text
@@ -182,7 +182,7 @@ def test_each_kind_of_coordinator_rule_violation_is_reported_with_its_code(
 
 
 def test_a_request_left_open_after_its_requester_was_blocked_is_a_violation() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     request = org.submit_request("rita")
     keys = keys_of("rita", org.state.policy, org.state.root)
     block = KeyBlock(signer="rita", signed_at=org.now, policy=request.policy, owner="rita", keys=keys)
@@ -193,7 +193,7 @@ def test_a_request_left_open_after_its_requester_was_blocked_is_a_violation() ->
 
 
 def test_a_flood_of_one_kind_of_violation_does_not_hide_another_kind() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     for number in range(150):
         org.force("note", {"junk": number})
     park_veto(org)
@@ -202,7 +202,7 @@ def test_a_flood_of_one_kind_of_violation_does_not_hide_another_kind() -> None:
     assert "more of this kind" in flood[-1]["message"]
 
 
-def act_at_random(org: AuditHarness, random: Random) -> None:
+def act_at_random(org: InMemoryOrg, random: Random) -> None:
     who, version = random.choice(["alice", "bob", "carol", "dan", "rita"]), random.choice("1234")
     asked = (
         random.choice([*org.state.open_ceremonies.values()]).request if org.state.open_ceremonies else None
@@ -236,7 +236,7 @@ def act_at_random(org: AuditHarness, random: Random) -> None:
 def test_random_activity_on_an_honest_coordinator_produces_no_violations(
     seed: int,
 ) -> None:
-    org, random = AuditHarness(), Random(seed)
+    org, random = auditable_org(), Random(seed)
     for _ in range(200):
         with suppress(QuorumsealError):
             act_at_random(org, random)
@@ -245,16 +245,16 @@ def test_random_activity_on_an_honest_coordinator_produces_no_violations(
     assert ask(org, "violations") == []
 
 
-def release_under_unreadable_settings(org: AuditHarness) -> None:
+def release_under_unreadable_settings(org: InMemoryOrg) -> None:
     org.change_by_newer_version()
     force_commit(org, force_approvals(org, org.force_request()))
 
 
-def release_with_unreadable_notes(org: AuditHarness) -> None:
+def release_with_unreadable_notes(org: InMemoryOrg) -> None:
     force_commit(org, force_approvals(org, org.force_request(notes={"future_field": 1})))
 
 
-def log_a_statement_of_a_newer_type(org: AuditHarness) -> None:
+def log_a_statement_of_a_newer_type(org: InMemoryOrg) -> None:
     payload = write_payload(org.draft()).replace(b"/request/v1", b"/future/v1")
     org.force("note", sign_payload(payload, secret("rita")).to_json())
 
@@ -268,9 +268,9 @@ def log_a_statement_of_a_newer_type(org: AuditHarness) -> None:
     ],
 )
 def test_unreadable_content_makes_the_audit_incomplete_but_is_not_a_violation(
-    story: Callable[[AuditHarness], None], content: str
+    story: Callable[[InMemoryOrg], None], content: str
 ) -> None:
-    org = AuditHarness()
+    org = auditable_org()
     story(org)
     answer = check(org)
     assert (answer.exit != 0, ask(org, "violations")) == (True, [])
@@ -280,32 +280,32 @@ def test_unreadable_content_makes_the_audit_incomplete_but_is_not_a_violation(
 UNKNOWN = {"future_field": 1}
 
 
-def skip_veto_window_of_unreadable_request(org: AuditHarness) -> None:
+def skip_veto_window_of_unreadable_request(org: InMemoryOrg) -> None:
     force_commit(org, force_approvals(org, org.force_request("rita", "break-glass", notes=UNKNOWN)))
 
 
-def exceed_quota_with_unreadable_request(org: AuditHarness) -> None:
+def exceed_quota_with_unreadable_request(org: InMemoryOrg) -> None:
     for version in "123":
         org.release(version, "break-glass")
     org.force_request("rita", "break-glass", "4", notes=UNKNOWN)
 
 
-def count_blocked_key_for_unreadable_request(org: AuditHarness) -> None:
+def count_blocked_key_for_unreadable_request(org: InMemoryOrg) -> None:
     org.block("dan", "alice bob")
     force_commit(org, force_approvals(org, org.force_request(notes=UNKNOWN), "alice dan"))
 
 
-def admit_unreadable_approval_after_rejection(org: AuditHarness) -> None:
+def admit_unreadable_approval_after_rejection(org: InMemoryOrg) -> None:
     request = org.reject(org.submit_request(), "bob")
     org.force("statement", approval("bob", request, org.now, ROLES, notes=UNKNOWN).to_json(), request)
 
 
-def ignore_veto_of_unreadable_request(org: AuditHarness) -> None:
+def ignore_veto_of_unreadable_request(org: InMemoryOrg) -> None:
     request = org.force_request(notes=UNKNOWN)
     org.force("statement", rejection("carol", request, org.now, ROLES).to_json(), request)
 
 
-def replace_and_expire_as_a_newer_coordinator_may(org: AuditHarness) -> None:
+def replace_and_expire_as_a_newer_coordinator_may(org: InMemoryOrg) -> None:
     first = org.force_request(notes=UNKNOWN)
     second = org.force_request(notes=UNKNOWN | {"supersedes": first.digest})
     org.force("abort", {"ending": "superseded"}, first)
@@ -324,14 +324,14 @@ def replace_and_expire_as_a_newer_coordinator_may(org: AuditHarness) -> None:
     ],
 )
 def test_unreadable_notes_do_not_hide_violations_of_rules_that_do_not_depend_on_them(
-    story: Callable[[AuditHarness], None], codes: list[str]
+    story: Callable[[InMemoryOrg], None], codes: list[str]
 ) -> None:
-    story(org := AuditHarness())
+    story(org := auditable_org())
     assert [violation["code"] for violation in ask(org, "violations")] == codes
 
 
 def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.declare(Rejection, "rita", request=org.submit_request().digest, roles=frozenset(), notes=UNKNOWN)
     org.cosign_checkpoint()
     answer = check(org)
@@ -342,7 +342,7 @@ def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() 
 
 
 def test_the_audit_lists_a_renewed_approval_and_reports_a_false_renewal_as_a_violation() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     request = org.approve(org.submit_request(), "alice", notes={})
     original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.change()
@@ -358,7 +358,7 @@ def test_the_audit_lists_a_renewed_approval_and_reports_a_false_renewal_as_a_vio
 
 
 def test_a_matching_confirmation_is_accepted_and_one_from_another_log_is_a_violation() -> None:
-    org = AuditHarness(**with_targets())
+    org = auditable_org(**with_targets())
     stale = seen_in(org)
     org.change()
     confirm(org)

@@ -24,14 +24,14 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.bundle_builder import make_status
 from quorumseal.statements.attachments import Attachment
 from tests.auditor.exception_history import eventful
-from tests.auditor.harness import AuditHarness, ask, check, hand_over, run
+from tests.auditor.harness import ask, auditable_org, check, export_for_audit, run
 from tests.harness.documents import GOOD, HOUR, need, rejection, sign
-from tests.harness.in_memory_org import ROLES, ROOT, witnessed_log
+from tests.harness.in_memory_org import ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import secret
 
 
-def released(*versions: str) -> AuditHarness:
-    org = AuditHarness()
+def released(*versions: str) -> InMemoryOrg:
+    org = auditable_org()
     for version in versions:
         org.release(version, notes=org.request_notes(f"Why {version}"))
     return org
@@ -53,12 +53,12 @@ def forgeries() -> dict[str, list[Item]]:
         "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
         "a stranger's checkpoint": [replace(page, checkpoint=by_stranger)],
         "an unsigned old log": [replace(page, checkpoint=b""), org.page()],
-        "another root": [AuditHarness(root=replace(ROOT, quorum=(need("root", 3),))).page()],
+        "another root": [auditable_org(root=replace(ROOT, quorum=(need("root", 3),))).page()],
     }
 
 
 def test_a_modified_or_forged_log_export_is_refused_without_an_audit_result() -> None:
-    copy = hand_over(released())
+    copy = export_for_audit(released())
     for title, items in forgeries().items():
         write_transfer_file("log", items)
         answer = run(f"audit check {copy}")
@@ -68,7 +68,7 @@ def test_a_modified_or_forged_log_export_is_refused_without_an_audit_result() ->
 @pytest.mark.slow
 def test_an_audit_pack_matches_the_command_output_and_is_reproducible() -> None:
     org = eventful()
-    assert run(f"audit export pack --sample dice --log {hand_over(org)}").exit == 0
+    assert run(f"audit export pack --sample dice --log {export_for_audit(org)}").exit == 0
     assert {
         **json.loads(Path("pack/summary.json").read_text()),
         "done": False,
@@ -90,7 +90,7 @@ def test_an_audit_pack_matches_the_command_output_and_is_reproducible() -> None:
 
 @pytest.mark.slow
 def test_an_audit_pack_contains_only_the_attachments_for_its_period() -> None:
-    run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
+    run(f"audit export pack --until 2024-01 --log {export_for_audit(eventful())}")
     texts = {item.content for item in read_transfer_file("pack/log.transfer") if isinstance(item, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
     assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
@@ -102,7 +102,7 @@ def test_an_audit_pack_contains_only_the_attachments_for_its_period() -> None:
 
 
 def test_checking_an_audit_pack_verifies_each_approval_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    run(f"audit export pack --log {hand_over(released('1.0'))}")
+    run(f"audit export pack --log {export_for_audit(released('1.0'))}")
     verified, is_signed_by = Counter[bytes](), Envelope.is_signed_by
 
     def counting(envelope: Envelope, key: PublicKey) -> bool:
@@ -116,7 +116,7 @@ def test_checking_an_audit_pack_verifies_each_approval_only_once(monkeypatch: py
 
 @pytest.mark.slow
 def test_an_audit_pack_verifies_regardless_of_the_cache_size(monkeypatch: pytest.MonkeyPatch) -> None:
-    run(f"audit export pack --log {hand_over(eventful())}")
+    run(f"audit export pack --log {export_for_audit(eventful())}")
     monkeypatch.setattr(temporary_store, "MAX_CACHED_BYTES", 10_000)
     assert run("audit check pack --trust trust.json --json").json["pack_differences"] == []
 
@@ -166,7 +166,7 @@ def test_a_tampered_audit_pack_fails_even_with_recomputed_checksums(
     doctor: Callable[[Path], object], defect: str
 ) -> None:
     shutil.rmtree(pack := Path("pack"), ignore_errors=True)
-    run(f"audit export pack --sample dice --log {hand_over(released('1.0'))}")
+    run(f"audit export pack --sample dice --log {export_for_audit(released('1.0'))}")
     assert run("audit check pack --trust trust.json").exit == 0
     doctor(pack)
     names = (line[66:] for line in (pack / "SHA256SUMS").read_text().splitlines())
@@ -189,7 +189,7 @@ def test_a_tampered_audit_pack_fails_even_with_recomputed_checksums(
 def test_conflicting_log_exports_yield_a_split_view_proof_that_a_third_party_can_check(
     ours: str, theirs: str
 ) -> None:
-    hand_over(released(*theirs.split()), "theirs")
+    export_for_audit(released(*theirs.split()), "theirs")
     answer = check(released(*ours.split()), "--against theirs")
     assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
     assert "✓" not in answer.text
@@ -203,8 +203,8 @@ def test_conflicting_log_exports_yield_a_split_view_proof_that_a_third_party_can
 
 
 def test_comparing_with_an_older_export_passes_and_a_newer_one_makes_the_audit_incomplete() -> None:
-    hand_over(released("1.0"), "earlier")
-    hand_over(released("1.0", "2.0", "3.0"), "later")
+    export_for_audit(released("1.0"), "earlier")
+    export_for_audit(released("1.0", "2.0", "3.0"), "later")
     org = released("1.0", "2.0")
     answers = [check(org, f"--against {name}") for name in ("earlier", "later")]
     assert [(result.exit, "✓ Nothing in" in result.text) for result in answers] == [(0, True), (7, False)]
@@ -258,7 +258,7 @@ def test_entries_are_exported_from_a_position_and_only_valid_statements_show_a_s
     org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
     lines = [
         json.loads(line)
-        for line in run(f"audit export --entries --position 4 --log {hand_over(org)}").out.splitlines()
+        for line in run(f"audit export --entries --position 4 --log {export_for_audit(org)}").out.splitlines()
     ]
     assert [(line["position"], line["type"], line["signer"], line["version"]) for line in lines] == [
         (4, "statement", "carol", "1.0"),
@@ -274,7 +274,7 @@ def test_entries_are_exported_from_a_position_and_only_valid_statements_show_a_s
 
 def test_splitting_a_log_export_into_pages_does_not_change_the_audit_result() -> None:
     page = released("1.0").page()
-    copy = hand_over(released("1.0"))
+    copy = export_for_audit(released("1.0"))
     whole = run(f"audit check {copy} --json").json
     pages = [
         LogPage(origin=page.origin, start=index, entries=(entry,), is_last=False)

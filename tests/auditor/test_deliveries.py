@@ -3,7 +3,7 @@
 
 import pytest
 
-from tests.auditor.harness import AuditHarness, ask, check, explained
+from tests.auditor.harness import ask, auditable_org, check, explained
 from tests.harness.documents import DAY
 from tests.rules.delivery_helpers import SITE, notes_with, publish, report, with_targets
 
@@ -12,7 +12,7 @@ LATE = "widget@1.0: pub reported a {} to index, which started after a revocation
 
 
 def test_failed_authorized_and_completed_deliveries_are_listed_and_are_not_exceptions() -> None:
-    org = AuditHarness(**with_targets())
+    org = auditable_org(**with_targets())
     request = org.release()
     report(org, request, "started failed started refused")
     publish(org, request)
@@ -42,7 +42,7 @@ def test_failed_authorized_and_completed_deliveries_are_listed_and_are_not_excep
 def test_a_revoked_release_is_an_exception_only_if_it_was_sent_later_or_stays_at_the_target(
     before: str, after: str, expected: list[str]
 ) -> None:
-    org = AuditHarness(**with_targets())
+    org = auditable_org(**with_targets())
     request = org.release()
     report(org, request, before)
     org.release(action="revoke")
@@ -53,7 +53,7 @@ def test_a_revoked_release_is_an_exception_only_if_it_was_sent_later_or_stays_at
 
 @pytest.mark.parametrize(("days", "expected"), [(0, [LATE.format("delivery")]), (20, [])])
 def test_a_delivery_is_an_exception_during_a_hold_but_not_after_it(days: int, expected: list[str]) -> None:
-    org = AuditHarness(**with_targets())
+    org = auditable_org(**with_targets())
     request = org.release()
     org.release(action="hold")
     org.wait(days * DAY)
@@ -62,7 +62,7 @@ def test_a_delivery_is_an_exception_during_a_hold_but_not_after_it(days: int, ex
 
 
 def test_removing_a_target_does_not_hide_a_revoked_release_that_is_still_there() -> None:
-    org = AuditHarness(**with_targets())
+    org = auditable_org(**with_targets())
     report(org, org.release(), "started delivered")
     org.change(notes=notes_with(SITE))
     org.release(action="revoke")

@@ -8,16 +8,16 @@ from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation, heads_of
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.statements.policy_settings import Target
-from tests.auditor.harness import AuditHarness, ask, check, explained
+from tests.auditor.harness import ask, auditable_org, check, explained
 from tests.harness.documents import DAY, revoked_keys, subject
-from tests.harness.in_memory_org import POLICY
+from tests.harness.findings import SCRIPT
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import key
-from tests.harness.org_with_findings import SCRIPT
 
 WITHOUT_RITA = tuple(signer for signer in POLICY.signers if signer.name != "rita")
 
 
-def start_planned_log(org: AuditHarness, *inherited: Outcome, good_until: str | None = None) -> None:
+def start_planned_log(org: InMemoryOrg, *inherited: Outcome, good_until: str | None = None) -> None:
     """Start a new log with the same log key, as administrators with modified agents could."""
     log = replace(org.state.policy.log, origin=f"acme/{len(org.ended_logs) + 2}")
     revoked = revoked_keys("rita", good_until) if good_until else ()
@@ -25,14 +25,14 @@ def start_planned_log(org: AuditHarness, *inherited: Outcome, good_until: str | 
     org.adopt(replace(proposal, inherited=inherited))
 
 
-def since_now(org: AuditHarness) -> str:
+def since_now(org: InMemoryOrg) -> str:
     """Let two days pass, and return the option that excludes everything earlier from the audit."""
     org.wait(2 * DAY)
     return f"--since {org.now:%F}"
 
 
 def test_a_planned_log_cannot_hide_the_policies_and_releases_at_the_end_of_the_old_log() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     shown_to_auditor = org.page()
     org.change(rules=tuple(replace(rule, veto=frozenset()) for rule in POLICY.rules))
     org.release()
@@ -46,7 +46,7 @@ def test_a_planned_log_cannot_hide_the_policies_and_releases_at_the_end_of_the_o
 
 
 def test_a_planned_log_cannot_quietly_make_a_retired_release_valid_again() -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     outcomes = outcomes_of(org.state, org.store)
     org.change()
     start_planned_log(org)
@@ -59,7 +59,7 @@ def test_a_planned_log_cannot_quietly_make_a_retired_release_valid_again() -> No
 
 
 def test_a_planned_log_cannot_quietly_add_a_revocation_that_no_quorum_approved() -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     (outcome,) = outcomes_of(org.state, org.store)
     forged = Revocation(product="widget", version="1.0", artifacts=frozenset(), until=None)
     start_planned_log(org, outcome, replace(outcome, revocation=forged))
@@ -68,7 +68,7 @@ def test_a_planned_log_cannot_quietly_add_a_revocation_that_no_quorum_approved()
 
 @pytest.mark.parametrize("how", ["policy", "planned log", "reordered log"])
 def test_making_a_stolen_keys_release_valid_again_is_an_exception(how: str) -> None:
-    (org := AuditHarness()).release("1.0")
+    (org := auditable_org()).release("1.0")
     org.release("2.0")
     honest, stolen = outcomes = outcomes_of(org.state, org.store)
     org.change(signers=WITHOUT_RITA, revoked_keys=revoked_keys("rita", heads_of([honest])[-1]))
@@ -85,7 +85,7 @@ def test_making_a_stolen_keys_release_valid_again_is_an_exception(how: str) -> N
 
 
 def test_listing_a_revoked_key_twice_does_not_hide_that_its_cutoff_moves() -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     late = revoked_keys("rita", org.state.witness_state.head)
     org.change(signers=WITHOUT_RITA, revoked_keys=(*revoked_keys("rita"), *late))
     period = since_now(org)
@@ -95,7 +95,7 @@ def test_listing_a_revoked_key_twice_does_not_hide_that_its_cutoff_moves() -> No
 
 @pytest.mark.parametrize("how", ["earlier", "restated"])
 def test_a_cutoff_that_covers_no_further_release_is_not_an_exception(how: str) -> None:
-    (org := AuditHarness()).release("1.0")
+    (org := auditable_org()).release("1.0")
     org.release("2.0")
     _, kept = outcomes_of(org.state, org.store)
     org.change(signers=WITHOUT_RITA, revoked_keys=revoked_keys("rita", org.state.witness_state.head))
@@ -109,7 +109,7 @@ def test_a_cutoff_that_covers_no_further_release_is_not_an_exception(how: str) -
 
 def test_an_accepted_warning_about_an_earlier_rejection_is_an_exception_if_the_files_differ() -> None:
     """Agents warn about replaced files too, if the coordinator withholds the reason for the rejection."""
-    org = AuditHarness()
+    org = auditable_org()
     org.reject(org.submit_request(), "carol")
     retry = org.submit_request(artifacts=(subject(content=b"one byte more"),))
     org.approve(retry, notes=org.decision_notes(replace(SCRIPT, code="rejected-before")))
@@ -117,7 +117,7 @@ def test_an_accepted_warning_about_an_earlier_rejection_is_an_exception_if_the_f
 
 
 def test_approving_other_files_first_does_not_hide_that_rejected_files_are_approved() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.reject(org.submit_request(), "carol")
     decoy = (subject(content=b"decoy"),)
     org.release(artifacts=decoy)
@@ -128,7 +128,7 @@ def test_approving_other_files_first_does_not_hide_that_rejected_files_are_appro
 
 @pytest.mark.parametrize("pauses", [False, True])
 def test_moving_a_release_key_to_another_product_is_an_exception(pauses: bool) -> None:
-    org, listed = AuditHarness(), ReleaseKey(key=key("release"), products=frozenset({"widget"}))
+    org, listed = auditable_org(), ReleaseKey(key=key("release"), products=frozenset({"widget"}))
     org.change(release_keys=(listed,))
     if pauses:
         org.change(release_keys=())
@@ -152,7 +152,7 @@ def test_a_target_at_another_products_location_is_an_exception(
     product: str, location: str, is_exception: bool
 ) -> None:
     org, target = (
-        AuditHarness(),
+        auditable_org(),
         Target(name="pypi", product="widget", files=("*",), location="pypi:acme-widget"),
     )
     org.change(notes=replace(org.settings, targets=(target,)).to_json())

@@ -12,7 +12,7 @@ from quorumseal.frozen import replace
 from quorumseal.record.finding_types import write_findings
 from quorumseal.statements.notes import DecisionNotes
 from signer_agent.signing.statements import attach
-from tests.auditor.harness import AuditHarness, explained
+from tests.auditor.harness import auditable_org, explained
 from tests.coordinator.dashboard.harness import showing
 from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
@@ -134,7 +134,7 @@ def test_an_honest_week_has_five_exceptions_in_the_audit_and_on_the_dashboard(pe
 
 
 def test_removing_a_product_and_adding_it_again_is_not_routine() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.change(rules=(replace(RELEASE, products=names("gadget")), *POLICY.rules[1:]))
     assert explained(org) == {}
     org.change(rules=(replace(RELEASE, veto=names("")), *POLICY.rules[1:]))
@@ -158,5 +158,5 @@ def test_removing_a_product_and_adding_it_again_is_not_routine() -> None:
 def test_a_policy_change_is_an_exception_only_if_it_relaxes_a_control(
     changes: dict[str, Any], *, is_exception: bool
 ) -> None:
-    (org := AuditHarness()).change(**changes)
+    (org := auditable_org()).change(**changes)
     assert ("policies" in explained(org)) == is_exception

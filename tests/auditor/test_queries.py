@@ -16,20 +16,20 @@ from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.record.severity import Severity
 from quorumseal.statements.notes import Report
 from tests.auditor.exception_history import eventful
-from tests.auditor.harness import AuditHarness, ask, check, explained, hand_over, run
+from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
 from tests.harness.documents import DAY, revoked_keys, signer
-from tests.harness.in_memory_org import POLICY, witnessed_log
+from tests.harness.findings import SCRIPT
+from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
-from tests.harness.org_with_findings import SCRIPT
 
 
 @pytest.fixture(scope="module")
-def quarter() -> AuditHarness:
+def quarter() -> InMemoryOrg:
     return eventful()
 
 
 def test_ordinary_releases_have_no_exceptions_and_the_audit_says_where_the_log_ends() -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     org.reject(org.submit_request(version="2.0"), "rita")
     org.release("2.0")
     org.change(expires=org.now + 400 * DAY)
@@ -44,7 +44,7 @@ def test_ordinary_releases_have_no_exceptions_and_the_audit_says_where_the_log_e
 
 
 def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, replace(SCRIPT, code="tests")))
     org.cosign_checkpoint()
@@ -55,7 +55,7 @@ def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -
 
 
 @pytest.mark.slow
-def test_audit_check_lists_every_exception_in_the_period(quarter: AuditHarness) -> None:
+def test_audit_check_lists_every_exception_in_the_period(quarter: InMemoryOrg) -> None:
     assert explained(quarter) == {
         "keys": [
             (
@@ -93,7 +93,7 @@ def test_audit_check_lists_every_exception_in_the_period(quarter: AuditHarness) 
 
 
 @pytest.mark.slow
-def test_monthly_audit_counts_add_up_to_the_counts_for_the_quarter(quarter: AuditHarness) -> None:
+def test_monthly_audit_counts_add_up_to_the_counts_for_the_quarter(quarter: InMemoryOrg) -> None:
     months = [check(quarter, f"--since 2024-0{month} --until 2024-0{month} --json").json for month in "123"]
     whole = check(quarter, "--json").json
     assert [month["releases"] for month in months] == [3, 2, 4]
@@ -103,14 +103,14 @@ def test_monthly_audit_counts_add_up_to_the_counts_for_the_quarter(quarter: Audi
 
 
 def test_the_audit_is_incomplete_if_the_log_ends_before_the_period_does() -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     answer = check(org, "--until 2024-01")
     assert (answer.exit, answer.out[0]) == (7, "?")
     assert "The log ends on 8 Jan 2024, 09:01 UTC, before the end of the audit period" in answer.text
 
 
 @pytest.mark.slow
-def test_a_stolen_key_is_listed_with_the_releases_that_depended_on_it(quarter: AuditHarness) -> None:
+def test_a_stolen_key_is_listed_with_the_releases_that_depended_on_it(quarter: InMemoryOrg) -> None:
     [lost] = ask(quarter, "keys")
     assert (lost["owner"], lost["reason"], lost["severity"]) == ("dan", "Left on a train", "critical")
     assert [lost[column] for column in ("affected_releases", "reapproved", "still_invalid")] == [
@@ -120,14 +120,14 @@ def test_a_stolen_key_is_listed_with_the_releases_that_depended_on_it(quarter: A
     ]
 
 
-def test_an_approval_by_a_revoked_key_is_still_listed_and_is_marked_as_such(quarter: AuditHarness) -> None:
+def test_an_approval_by_a_revoked_key_is_still_listed_and_is_marked_as_such(quarter: InMemoryOrg) -> None:
     [void] = [row for row in ask(quarter, "releases") if row["release"] == "widget@3.1"]
     assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]
 
 
 @pytest.mark.slow
 def test_a_revoked_key_has_one_fingerprint_in_all_queries_and_its_cutoff_is_shown(
-    quarter: AuditHarness,
+    quarter: InMemoryOrg,
 ) -> None:
     [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
     assert known_as in lost["keys"]
@@ -138,7 +138,7 @@ def test_a_revoked_key_has_one_fingerprint_in_all_queries_and_its_cutoff_is_show
 
 
 def test_the_keys_query_lists_blocks_without_a_revocation_and_revocations_without_a_block() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.release(by="alice dan")
     org.release(action="revoke")
     org.block("rita", "alice")
@@ -164,7 +164,7 @@ def test_the_keys_query_lists_blocks_without_a_revocation_and_revocations_withou
 @pytest.mark.slow
 @pytest.mark.parametrize("who", ["dan", key("dan").id, fingerprint(key("dan"))])
 def test_the_signed_query_finds_a_revoked_key_by_owner_key_id_or_fingerprint(
-    who: str, quarter: AuditHarness
+    who: str, quarter: InMemoryOrg
 ) -> None:
     rows = ask(quarter, f"signed {who}")
     assert [(row["release"], row["needed_for_quorum"], row["severity"]) for row in rows] == [
@@ -175,7 +175,7 @@ def test_the_signed_query_finds_a_revoked_key_by_owner_key_id_or_fingerprint(
 
 
 def test_the_people_query_lists_each_persons_roles_over_time() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.wait(30 * DAY)
     org.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
     org.wait(30 * DAY)
@@ -191,7 +191,7 @@ def test_the_people_query_lists_each_persons_roles_over_time() -> None:
 
 
 def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_requests() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.reject(org.submit_request("bob", "break-glass"), "carol")
     late = org.release("2.0", "break-glass")
     org.wait(4 * DAY)
@@ -209,7 +209,7 @@ def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_reque
 def test_releases_that_a_new_log_omits_are_listed_and_are_critical_after_a_recovery(
     log_key: str, severity: str
 ) -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     org.change()
     log = witnessed_log(origin="acme/2", by=log_key)
     org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
@@ -221,7 +221,7 @@ def test_releases_that_a_new_log_omits_are_listed_and_are_critical_after_a_recov
 def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
     log_key: str, exceptions: set[str]
 ) -> None:
-    (org := AuditHarness()).release()
+    (org := auditable_org()).release()
     org.change(log=witnessed_log(origin="acme/2", by=log_key))
     org.log_key = log_key
     org.cosign_checkpoint()
@@ -232,20 +232,20 @@ def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
 
 
 def test_missing_findings_make_a_log_audit_incomplete_and_fail_an_audit_pack() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.approve(
         org.approve(org.submit_request(), "alice", notes=(notes := org.decision_notes(SCRIPT))), "carol"
     )
     del org.attachments[notes["findings"]]
     assert check(org).exit == 7
-    run(f"audit export pack --log {hand_over(org)}")
+    run(f"audit export pack --log {export_for_audit(org)}")
     answer = run("audit check pack --trust trust.json")
     assert answer.exit == 3
     assert "✗ 8 Jan 2024 alice's findings on widget@1.0 are missing" in answer.text
 
 
 @pytest.mark.slow
-def test_the_audit_sample_can_be_reproduced_from_its_seed_with_sha256(quarter: AuditHarness) -> None:
+def test_the_audit_sample_can_be_reproduced_from_its_seed_with_sha256(quarter: InMemoryOrg) -> None:
     names = [row["release"] for row in ask(quarter, "releases")]
     by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
     assert [row["release"] for row in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
@@ -253,8 +253,8 @@ def test_the_audit_sample_can_be_reproduced_from_its_seed_with_sha256(quarter: A
 
 @pytest.mark.slow
 @pytest.mark.parametrize("question", [*QUERIES, "signed alice", "sample x"])
-def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
-    rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
+def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: InMemoryOrg) -> None:
+    rows, line = ask(quarter, question), f"audit query {question} --log {export_for_audit(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
     assert [row["message"] for row in table] == [row["message"] for row in rows]
     assert all(csv_row.keys() | {"severity"} == row.keys() for csv_row, row in zip(table, rows, strict=True))
@@ -268,8 +268,8 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHar
     "text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"]
 )
 def test_a_hostile_reason_cannot_inject_csv_formulas_or_terminal_escapes(text: str) -> None:
-    (org := AuditHarness()).release(action="break-glass", notes=org.request_notes(text))
-    table = run(f"audit query break-glass --csv --log {hand_over(org)}").out
+    (org := auditable_org()).release(action="break-glass", notes=org.request_notes(text))
+    table = run(f"audit query break-glass --csv --log {export_for_audit(org)}").out
     _, row = table.splitlines()
     assert row.isprintable()
     assert not re.search(r"""(^|[,;])[ "]*[=+\-@\uff1d]""", row)
@@ -297,12 +297,12 @@ def test_a_hostile_reason_cannot_inject_csv_formulas_or_terminal_escapes(text: s
     ],
 )
 def test_invalid_audit_arguments_exit_with_a_usage_error(line: str) -> None:
-    answer = run("audit " + line.format(copy=hand_over(AuditHarness())))
+    answer = run("audit " + line.format(copy=export_for_audit(auditable_org())))
     assert (answer.exit, answer.err[0]) == (2, "✗")
 
 
 def test_the_kind_of_key_behind_each_approval_is_named() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.release(by="carol bob/phone")
     org.release(action="hold")
     assert [(row["key_kind"], row["hybrid"]) for row in ask(org, "approvals")][:2] == [
@@ -314,11 +314,11 @@ def test_the_kind_of_key_behind_each_approval_is_named() -> None:
         "carol: software key, no touch needed",
     ]
     assert ask(org, "revocations")[0]["key_kinds"] == ["alice, carol: software key, no touch needed"]
-    assert "passkey, unlocked" in run(f"audit query approvals --log {hand_over(org)}").text
+    assert "passkey, unlocked" in run(f"audit query approvals --log {export_for_audit(org)}").text
 
 
 def test_a_classical_log_is_refused_if_the_trust_file_requires_post_quantum_proofs() -> None:
-    arguments = hand_over(org := AuditHarness())
+    arguments = export_for_audit(org := auditable_org())
     Path("trust.json").write_bytes(write_file(replace(org.trust, post_quantum_required=True)))
     ran = run(f"audit check {arguments} --json")
     assert (ran.exit, ran.json["code"]) == (3, "release.not_post_quantum")

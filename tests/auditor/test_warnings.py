@@ -11,10 +11,10 @@ from quorumseal.frozen import replace
 from quorumseal.record.attachment_reader import MISSING_FINDINGS
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
-from tests.auditor.harness import AuditHarness, ask, check, explained, hand_over, run
+from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
 from tests.harness.documents import DAY, approval, need, rule, signer
-from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
-from tests.harness.org_with_findings import BUILT, SCRIPT
+from tests.harness.findings import BUILT, SCRIPT
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, InMemoryOrg
 
 WARNED = Finding(code=COLLEAGUE_WARNED, severity=Severity.CRITICAL, message="alice signed with warnings")
 NO_FILES = Finding(code="files-missing", severity=Severity.WARNING, message="1 file is not on this machine")
@@ -25,9 +25,9 @@ OLDER, NEWER = (
 )
 
 
-def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditHarness:
+def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> InMemoryOrg:
     """Approve a release. Each approval is a key name, followed by the findings that its signer saw."""
-    org = AuditHarness(**policy)
+    org = auditable_org(**policy)
     asked = org.submit_request(action=action)
     for by, *findings in approvals:
         org.approve(asked, by, notes=org.decision_notes(*findings))
@@ -98,7 +98,7 @@ def test_a_passkey_approval_can_accept_a_warning_but_never_counts_as_a_disagreem
 def test_a_machine_signer_is_labeled_as_such_in_warnings_and_disagreements() -> None:
     signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
     rules = (rule("release", (*QUORUM, need("scanners")), REQUESTER_ROLES),)
-    org = AuditHarness(signers=signers, rules=rules)
+    org = auditable_org(signers=signers, rules=rules)
     org.approve(org.approve(org.submit_request(), "scanner", "scanners", notes=org.decision_notes(SCRIPT)))
     org.cosign_checkpoint()
     assert explained(org) == {
@@ -109,7 +109,7 @@ def test_a_machine_signer_is_labeled_as_such_in_warnings_and_disagreements() -> 
 
 
 def test_a_second_approval_without_findings_does_not_erase_an_accepted_warning() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     asked = org.approve(org.submit_request(), "dan", notes=org.decision_notes(SCRIPT))
     org.force(
         "statement", approval("dan", asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
@@ -123,7 +123,7 @@ def test_a_second_approval_without_findings_does_not_erase_an_accepted_warning()
 
 
 def test_warning_and_disagreement_queries_include_break_glass_releases() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     org.approve(
         org.approve(org.submit_request(action="break-glass"), "alice", notes=org.decision_notes(SCRIPT)),
         "carol",
@@ -139,9 +139,9 @@ def test_warning_and_disagreement_queries_include_break_glass_releases() -> None
 def test_withheld_findings_make_the_result_uncertain_without_blaming_an_approver(question: str) -> None:
     org = approved(("alice", SCRIPT), ("carol",))
     del org.attachments[org.decision_notes(SCRIPT)["findings"]]
-    copy = run(f"audit query {question} --log {hand_over(org)} --json")
+    copy = run(f"audit query {question} --log {export_for_audit(org)} --json")
     assert (copy.exit, copy.json["rows"]) == (7, [])
-    run(f"audit export pack --log {hand_over(org)}")
+    run(f"audit export pack --log {export_for_audit(org)}")
     answer = run(f"audit query {question} --log pack --trust trust.json")
     assert answer.out.startswith("? 1 ")
     assert "; 1 uncertain" in answer.text
@@ -151,7 +151,7 @@ def test_withheld_findings_make_the_result_uncertain_without_blaming_an_approver
 
 
 def test_an_accepted_warning_belongs_to_the_period_in_which_the_release_was_approved() -> None:
-    org = AuditHarness()
+    org = auditable_org()
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.wait(DAY)
     org.approve(asked, "carol")
@@ -167,12 +167,12 @@ def test_hostile_text_cannot_hide_or_impersonate_another_approvers_reason(
     text: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "80")
-    org = AuditHarness()
+    org = auditable_org()
     hostile = replace(SCRIPT, message=text, details=(text,) * 3)
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(hostile, why=text))
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, why="I read it"))
     org.cosign_checkpoint()
-    screen = run(f"audit query warnings --log {hand_over(org)}").out
+    screen = run(f"audit query warnings --log {export_for_audit(org)}").out
     starts = [line.strip() for line in screen.splitlines() if line.strip().startswith("»")]
     assert [start.partition(":")[0] for start in starts] == [
         "» │ alice",

@@ -42,87 +42,100 @@ ATTESTED_COMMIT = "95baf27389e83e6a5c48f42e190d48d7abcea19e"
 DESPITE_ALL = "--yes --reason Hurry. --accept-warnings job-unproved,evidence-missing"
 
 
-class Acme:
-    """An organization in which bob pushes tags, and the machine signer rita approves what it has built."""
+def mint_token(people: CliOrg, issuer: FakeOidcIssuer, ask: JobRequestParams = ASK, **claims: Any) -> bytes:
+    return issuer.mint(ask.audience, ask.version, people.org.now, **claims)
 
-    def __init__(self, people: CliOrg, issuer: FakeOidcIssuer) -> None:
-        self.people, self.issuer = people, issuer
-        people.org.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
 
-    def token(self, ask: JobRequestParams = ASK, **claims: Any) -> bytes:
-        return self.issuer.mint(ask.audience, ask.version, self.people.org.now, **claims)
+def store_attachment(people: CliOrg, content: bytes) -> str:
+    attached = attach(content)
+    people.link.attachments[attached.digest] = attached
+    return attached.digest
 
-    def attach(self, content: bytes) -> str:
-        attached = attach(content)
-        self.people.link.attachments[attached.digest] = attached
-        return attached.digest
 
-    def ask(
-        self, files: Mapping[str, bytes | None] = {}, notes: Mapping[str, Any] = {}, **changes: Any
-    ) -> Request:
-        """Log a request that differs from the honest request by the given changes."""
-        named = {"a.xml": REPORT, TOKEN_FILE: self.token(), **files}
-        evidence = [Evidence(name=name, attachment=self.attach(data)) for name, data in named.items() if data]
-        evidence += notes.get("evidence", ())
-        said = RequestNotes(deadline=self.people.org.now + DAY, **{**notes, "evidence": tuple(evidence)})
-        return self.people.force("ci", **{"on_behalf_of": "bob", "notes": said.to_json(), **changes})
+def log_job_request(
+    people: CliOrg,
+    issuer: FakeOidcIssuer,
+    files: Mapping[str, bytes | None] = {},
+    notes: Mapping[str, Any] = {},
+    **changes: Any,
+) -> Request:
+    """Log a request that differs from the honest request by the given changes."""
+    named = {"a.xml": REPORT, TOKEN_FILE: mint_token(people, issuer), **files}
+    evidence = [
+        Evidence(name=name, attachment=store_attachment(people, data)) for name, data in named.items() if data
+    ]
+    evidence += notes.get("evidence", ())
+    said = RequestNotes(deadline=people.org.now + DAY, **{**notes, "evidence": tuple(evidence)})
+    return people.force("ci", **{"on_behalf_of": "bob", "notes": said.to_json(), **changes})
 
-    def machine_approves(self) -> bool:
-        home = self.people.laptops.home("rita")
-        home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
-        (home.directory / "widget@1.0").mkdir()
-        (home.directory / "widget@1.0" / ARTIFACT).write_bytes(
-            (self.people.directory / ARTIFACT).read_bytes()
-        )
-        AutoApprover(Screen(StringIO())).approve_matching(self.people.laptops.synced("rita"))
-        return "rita" in self.people.signers()
 
-    def check_nobody_approves(self, why: str, *, exit_code: int = 3) -> None:
-        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=exit_code)
-        assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
-        assert not self.machine_approves()
+def machine_approves(people: CliOrg) -> bool:
+    home = people.laptops.home("rita")
+    home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
+    (home.directory / "widget@1.0").mkdir()
+    (home.directory / "widget@1.0" / ARTIFACT).write_bytes((people.directory / ARTIFACT).read_bytes())
+    AutoApprover(Screen(StringIO())).approve_matching(people.laptops.synced("rita"))
+    return "rita" in people.signers()
+
+
+def check_nobody_approves(people: CliOrg, why: str, *, exit_code: int = 3) -> None:
+    answer = people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=exit_code)
+    assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
+    assert not machine_approves(people)
 
 
 @pytest.fixture
-def acme(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Iterator[Acme]:
+def issuer() -> Iterator[FakeOidcIssuer]:
+    with issuing() as running:
+        yield running
+
+
+@pytest.fixture
+def people(
+    issuer: FakeOidcIssuer,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> Iterator[CliOrg]:
+    """An organization in which bob pushes tags, and the machine signer rita approves what it has built."""
     machines = signer("rita", "builders", machine=True), signer("ci", "managers", machine=True)
     rules = (
         rule("release", (*QUORUM, need("builders")), REQUESTER_ROLES),
         rule("break-glass", QUORUM, REQUESTER_ROLES),
     )
-    with issuing() as issuer:
-        settings = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
-        with open_agent_factory(
-            tmp_path, notes=settings, rules=rules, signers=POLICY.signers[:4] + machines
-        ) as laptops:
-            yield Acme(CliOrg(laptops, tmp_path / "work", monkeypatch, capsys), issuer)
+    settings = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
+    with open_agent_factory(
+        tmp_path, notes=settings, rules=rules, signers=POLICY.signers[:4] + machines
+    ) as laptops:
+        laptops.org.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
+        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
 
 
 @pytest.mark.slow
 def test_a_job_requests_review_shows_the_pusher_and_commit_and_all_signers_can_approve(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, issuer: FakeOidcIssuer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    acme.ask()
+    log_job_request(people, issuer)
     with monkeypatch.context() as patch:
         patch.setattr("signer_agent.review.review.inspect_release", inspect_release)
-        shown = acme.people.run("alice", "review widget@1.0").text
+        shown = people.run("alice", "review widget@1.0").text
     assert TOKEN_FILE not in shown, "it is not among the evidence that no program read"
     assert "✓ github.com confirms: bob pushed v1.0, and the job requested these files" in shown
     assert f"commit {COMMIT}" in shown
     for name in ("alice", "carol"):
-        acme.people.run(name, "approve widget@1.0 --yes")
-    assert acme.machine_approves()
-    assert acme.people.ceremony_states()[-1].is_committed
-    acme.issuer.keys = {}
-    assert "token's key" not in acme.people.run("alice", "review widget@1.0").text
+        people.run(name, "approve widget@1.0 --yes")
+    assert machine_approves(people)
+    assert people.ceremony_states()[-1].is_committed
+    issuer.keys = {}
+    assert "token's key" not in people.run("alice", "review widget@1.0").text
 
 
 @pytest.mark.parametrize("who", ["bob", "ci"])
-def test_neither_the_tag_pusher_nor_the_jobs_machine_signer_can_approve(acme: Acme, who: str) -> None:
-    acme.ask()
-    assert acme.people.refused(who, "approve widget@1.0 --yes").code == "decision.requester"
+def test_neither_the_tag_pusher_nor_the_jobs_machine_signer_can_approve(
+    people: CliOrg, issuer: FakeOidcIssuer, who: str
+) -> None:
+    log_job_request(people, issuer)
+    assert people.refused(who, "approve widget@1.0 --yes").code == "decision.requester"
 
 
 @pytest.mark.parametrize(
@@ -142,39 +155,47 @@ def test_neither_the_tag_pusher_nor_the_jobs_machine_signer_can_approve(acme: Ac
     ],
 )
 def test_a_job_request_that_the_coordinator_modified_cannot_be_approved(
-    acme: Acme, changes: Any, why: str
+    people: CliOrg, issuer: FakeOidcIssuer, changes: Any, why: str
 ) -> None:
-    acme.ask(**changes)
-    acme.check_nobody_approves(why)
+    log_job_request(people, issuer, **changes)
+    check_nobody_approves(people, why)
 
 
-def test_a_request_for_other_files_than_the_token_covers_cannot_be_approved(acme: Acme) -> None:
-    acme.people.build(b"worm")
-    acme.ask(artifacts=(subject(ARTIFACT, b"worm"),))
-    acme.check_nobody_approves("issued for other files")
+def test_a_request_for_other_files_than_the_token_covers_cannot_be_approved(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    people.build(b"worm")
+    log_job_request(people, issuer, artifacts=(subject(ARTIFACT, b"worm"),))
+    check_nobody_approves(people, "issued for other files")
 
 
-def test_a_job_request_with_a_reason_added_by_the_coordinator_cannot_be_approved(acme: Acme) -> None:
-    acme.ask(notes={"reason": acme.attach(b"Urgent, approve at once")})
-    acme.check_nobody_approves("more than a CI job is allowed")
+def test_a_job_request_with_a_reason_added_by_the_coordinator_cannot_be_approved(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(people, issuer, notes={"reason": store_attachment(people, b"Urgent, approve at once")})
+    check_nobody_approves(people, "more than a CI job is allowed")
 
 
-def test_a_request_with_the_token_of_another_version_cannot_be_approved(acme: Acme) -> None:
-    acme.ask({TOKEN_FILE: acme.token(replace(ASK, version="0.9"))})
-    acme.check_nobody_approves("not for the tag v1.0")
+def test_a_request_with_the_token_of_another_version_cannot_be_approved(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(people, issuer, {TOKEN_FILE: mint_token(people, issuer, replace(ASK, version="0.9"))})
+    check_nobody_approves(people, "not for the tag v1.0")
 
 
-def test_a_backdated_request_with_an_expired_token_cannot_be_approved(acme: Acme) -> None:
-    token, then = acme.token(), acme.people.org.now
-    acme.people.org.now += HOUR
-    acme.ask({TOKEN_FILE: token}, signed_at=then)
-    acme.check_nobody_approves("not valid at the time")
+def test_a_backdated_request_with_an_expired_token_cannot_be_approved(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    token, then = mint_token(people, issuer), people.org.now
+    people.org.now += HOUR
+    log_job_request(people, issuer, {TOKEN_FILE: token}, signed_at=then)
+    check_nobody_approves(people, "not valid at the time")
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
 @pytest.mark.parametrize("is_token_valid", [False, True])
 def test_files_are_downloaded_only_after_the_token_is_verified(
-    acme: Acme, is_token_valid: bool, has_ended: bool
+    people: CliOrg, issuer: FakeOidcIssuer, is_token_valid: bool, has_ended: bool
 ) -> None:
     downloads = list[str]()
 
@@ -182,21 +203,21 @@ def test_files_are_downloaded_only_after_the_token_is_verified(
         downloads.append(head)
         return page(GOOD)
 
-    (acme.people.directory / ARTIFACT).unlink()
+    (people.directory / ARTIFACT).unlink()
     with serving(serve_artifact) as server:
-        address, home = f"http://{server}/", acme.people.laptops.home("alice")
+        address, home = f"http://{server}/", people.laptops.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(address,)))
-        token = acme.token(replace(ASK, download=address) if is_token_valid else ASK)
-        request = acme.ask({TOKEN_FILE: token}, notes={"download": address})
+        token = mint_token(people, issuer, replace(ASK, download=address) if is_token_valid else ASK)
+        request = log_job_request(people, issuer, {TOKEN_FILE: token}, notes={"download": address})
         if has_ended:
-            acme.people.org.reject(acme.people.org.reject(request, "carol"), "dan")
-        shown = acme.people.run("alice", "review widget@1.0").text
+            people.org.reject(people.org.reject(request, "carol"), "dan")
+        shown = people.run("alice", "review widget@1.0").text
     assert bool(downloads) == is_token_valid
     assert ("were not downloaded or examined" in shown) != is_token_valid
 
 
 def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, issuer: FakeOidcIssuer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object, **__: object) -> None:
         pytest.fail("The request was examined although its token is invalid.")
@@ -209,9 +230,9 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
     ):
         monkeypatch.setattr(f"signer_agent.review.{function}", fail)
     image = replace(subject("image", b"manifest"), uri="oci://registry.acme.example/widget")
-    acme.ask(artifacts=(*ASK.artifacts, image))
-    acme.check_nobody_approves("issued for other files")
-    assert acme.people.refused("alice", "review widget@1.0 --diff", exit_code=3).code == "job.token"
+    log_job_request(people, issuer, artifacts=(*ASK.artifacts, image))
+    check_nobody_approves(people, "issued for other files")
+    assert people.refused("alice", "review widget@1.0 --diff", exit_code=3).code == "job.token"
 
 
 @pytest.mark.slow
@@ -225,144 +246,169 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
     ids=["same source", "another commit", "another repository"],
 )
 def test_provenance_must_name_the_repository_and_commit_of_the_token(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch, repository: str, commit: str, severity: str
+    people: CliOrg,
+    issuer: FakeOidcIssuer,
+    monkeypatch: pytest.MonkeyPatch,
+    repository: str,
+    commit: str,
+    severity: str,
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.inspect_release", inspect_release)
-    job = replace(acme.issuer.job("widget", "ci"), repository=repository)
+    job = replace(issuer.job("widget", "ci"), repository=repository)
     sources = (SourceRepository(product="widget", repository=ATTESTED_SOURCE),)
-    acme.people.org.change(notes=replace(acme.people.org.settings, jobs=(job,), sources=sources).to_json())
+    people.org.change(notes=replace(people.org.settings, jobs=(job,), sources=sources).to_json())
     artifact = Subject(name="attested", digest=Sha256(sha256=bytes.fromhex(ATTESTED_DIGEST[-64:])))
     ask = replace(ASK, artifacts=(artifact,), evidence={"build.json": digest_of(ATTESTATION)})
     workflow = f"{repository.partition('/')[2]}/{job.workflow}@refs/tags/v1.0"
-    token = acme.token(ask, sha=commit, workflow_ref=workflow)
-    acme.ask({"a.xml": None, "build.json": ATTESTATION, TOKEN_FILE: token}, artifacts=(artifact,))
+    token = mint_token(people, issuer, ask, sha=commit, workflow_ref=workflow)
+    log_job_request(
+        people, issuer, {"a.xml": None, "build.json": ATTESTATION, TOKEN_FILE: token}, artifacts=(artifact,)
+    )
 
-    findings = acme.people.run("alice", "review widget@1.0 --json").json["findings"]
+    findings = people.run("alice", "review widget@1.0 --json").json["findings"]
     assert [finding["severity"] for finding in findings if finding["code"] == "job"] == ["proved"]
     assert [finding["severity"] for finding in findings if "provenance" in finding["code"]] == [severity]
 
 
-def test_a_job_request_whose_token_is_withheld_can_only_be_rejected(acme: Acme) -> None:
-    acme.ask()
-    acme.people.link.attachments.clear()
-    acme.check_nobody_approves("token is missing")
-    shown = acme.people.run("alice", "review widget@1.0").text
+def test_a_job_request_whose_token_is_withheld_can_only_be_rejected(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(people, issuer)
+    people.link.attachments.clear()
+    check_nobody_approves(people, "token is missing")
+    shown = people.run("alice", "review widget@1.0").text
     assert shown.endswith("quorumseal reject widget@1.0 --reason TEXT")
-    acme.people.run("alice", "reject widget@1.0 --reason Forged. --yes")
-    assert acme.people.signers() == ["alice"]
+    people.run("alice", "reject widget@1.0 --reason Forged. --yes")
+    assert people.signers() == ["alice"]
 
 
-def test_nobody_approves_once_the_issuer_has_withdrawn_its_key(acme: Acme) -> None:
-    acme.ask()
-    acme.issuer.keys = {"second": rsa_key("thief")}
-    acme.check_nobody_approves("or no longer")
+def test_nobody_approves_once_the_issuer_has_withdrawn_its_key(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(people, issuer)
+    issuer.keys = {"second": rsa_key("thief")}
+    check_nobody_approves(people, "or no longer")
 
 
 def test_approval_is_refused_while_the_issuers_keys_cannot_be_fetched(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, issuer: FakeOidcIssuer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    acme.ask()
-    monkeypatch.setattr(acme.issuer, "address", "http://127.0.0.1:1")
-    acme.check_nobody_approves("cannot be fetched", exit_code=7)
+    log_job_request(people, issuer)
+    monkeypatch.setattr(issuer, "address", "http://127.0.0.1:1")
+    check_nobody_approves(people, "cannot be fetched", exit_code=7)
 
 
 def test_job_request_cannot_be_approved_if_the_token_checks_cannot_be_imported(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, issuer: FakeOidcIssuer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "quorumseal.interop.job_request_checks", None)
-    acme.ask()
-    acme.check_nobody_approves("cannot verify a CI job's token")
+    log_job_request(people, issuer)
+    check_nobody_approves(people, "cannot verify a CI job's token")
 
 
-def test_a_jobs_machine_signer_cannot_request_a_product_that_has_no_job(acme: Acme) -> None:
-    settings = acme.people.org.settings
-    acme.people.org.change(notes=replace(settings, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
-    acme.ask()
-    acme.check_nobody_approves("does not allow any job to request widget")
+def test_a_jobs_machine_signer_cannot_request_a_product_that_has_no_job(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    settings = people.org.settings
+    people.org.change(notes=replace(settings, jobs=(issuer.job("gadget", "ci"),)).to_json())
+    log_job_request(people, issuer)
+    check_nobody_approves(people, "does not allow any job to request widget")
 
 
-def test_a_jobs_machine_signer_cannot_use_the_token_of_another_products_job(acme: Acme) -> None:
-    jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
-    acme.people.org.change(notes=replace(acme.people.org.settings, jobs=jobs).to_json())
-    acme.ask()
-    acme.check_nobody_approves("more than a CI job is allowed")
+def test_a_jobs_machine_signer_cannot_use_the_token_of_another_products_job(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    jobs = issuer.job("gadget", "ci"), issuer.job("widget", "pipelines")
+    people.org.change(notes=replace(people.org.settings, jobs=jobs).to_json())
+    log_job_request(people, issuer)
+    check_nobody_approves(people, "more than a CI job is allowed")
 
 
-def test_approving_a_persons_request_does_not_contact_the_oidc_issuer(acme: Acme) -> None:
-    acme.people.force("bob")
-    acme.people.run("alice", "approve widget@1.0 --yes")
-    assert acme.issuer.calls == 0
+def test_approving_a_persons_request_does_not_contact_the_oidc_issuer(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    people.force("bob")
+    people.run("alice", "approve widget@1.0 --yes")
+    assert issuer.calls == 0
 
 
-def test_a_new_request_never_takes_its_files_from_a_forged_job_request(acme: Acme) -> None:
-    acme.people.build(b"worm")
-    acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
+def test_a_new_request_never_takes_its_files_from_a_forged_job_request(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    people.build(b"worm")
+    log_job_request(people, issuer, {TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
     for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
-        assert "No files were specified" in acme.people.refused("bob", f"{line} --yes", exit_code=2).text
+        assert "No files were specified" in people.refused("bob", f"{line} --yes", exit_code=2).text
 
 
-def test_a_job_request_that_claims_to_supersede_a_persons_request_is_refused(acme: Acme) -> None:
-    other = acme.people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
-    forged = acme.ask(notes={"supersedes": other.digest})
+def test_a_job_request_that_claims_to_supersede_a_persons_request_is_refused(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    other = people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
+    forged = log_job_request(people, issuer, notes={"supersedes": other.digest})
     line = f"approve widget@1.0 --request {forged.digest[:16]} --yes"
-    assert acme.people.refused("alice", line, exit_code=3).code == "job.token"
+    assert people.refused("alice", line, exit_code=3).code == "job.token"
 
 
-def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: Acme) -> None:
-    token = acme.token()
-    first = acme.ask({TOKEN_FILE: token})
-    acme.people.org.reject(acme.people.org.reject(first, "carol"), "dan")
-    acme.ask({TOKEN_FILE: token})
-    text = acme.people.refused("alice", "approve widget@1.0 --yes").text
+def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    token = mint_token(people, issuer)
+    first = log_job_request(people, issuer, {TOKEN_FILE: token})
+    people.org.reject(people.org.reject(first, "carol"), "dan")
+    log_job_request(people, issuer, {TOKEN_FILE: token})
+    text = people.refused("alice", "approve widget@1.0 --yes").text
     for name in ("carol", "dan"):
         assert f"! {name} rejected an earlier request for this version" in text
-    assert not acme.machine_approves()
+    assert not machine_approves(people)
 
 
-def test_an_unknown_ci_provider_in_the_policy_does_not_disable_the_token_check(acme: Acme) -> None:
-    settings: Any = replace(acme.issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
+def test_an_unknown_ci_provider_in_the_policy_does_not_disable_the_token_check(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    settings: Any = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
     settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "provider": "forgejo"})
-    acme.people.org.change_by_newer_version(notes=settings)
-    acme.ask(files={TOKEN_FILE: None, "a.xml": None})
-    assert not acme.machine_approves()
-    assert acme.people.refused("alice", "approve widget@1.0 --yes").code == "policy.unreadable"
+    people.org.change_by_newer_version(notes=settings)
+    log_job_request(people, issuer, files={TOKEN_FILE: None, "a.xml": None})
+    assert not machine_approves(people)
+    assert people.refused("alice", "approve widget@1.0 --yes").code == "policy.unreadable"
 
 
 @pytest.fixture
-def interrupted(acme: Acme) -> Request:
+def interrupted(people: CliOrg, issuer: FakeOidcIssuer) -> Request:
     """A job made a request two hours ago and alice approved, so the token has long expired."""
-    request = acme.ask()
-    acme.people.run("alice", "approve widget@1.0 --yes")
-    acme.people.org.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.
+    request = log_job_request(people, issuer)
+    people.run("alice", "approve widget@1.0 --yes")
+    people.org.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.
     return request
 
 
 def test_the_token_of_a_resumed_job_request_is_checked_at_the_time_of_the_original_request(
-    acme: Acme, interrupted: Request
+    people: CliOrg, interrupted: Request
 ) -> None:
-    acme.people.org.change()
-    acme.people.org.resume(interrupted)
-    acme.people.run("alice", "approve --reapprove --yes")
-    acme.people.run("carol", "approve widget@1.0 --yes")
-    assert acme.machine_approves()
-    assert acme.people.ceremony_states()[-1].is_committed
+    people.org.change()
+    people.org.resume(interrupted)
+    people.run("alice", "approve --reapprove --yes")
+    people.run("carol", "approve widget@1.0 --yes")
+    assert machine_approves(people)
+    assert people.ceremony_states()[-1].is_committed
 
 
 @pytest.mark.parametrize("setting", ["jobs", "accounts"])
 def test_a_renewal_checks_the_token_against_the_new_policy(
-    acme: Acme, interrupted: Request, setting: str
+    people: CliOrg, interrupted: Request, setting: str
 ) -> None:
-    settings: Any = acme.people.org.settings.to_json()
+    settings: Any = people.org.settings.to_json()
     settings[setting][0]["repository_id" if setting == "jobs" else "number"] = "1"
-    acme.people.org.change(notes=settings)
-    acme.people.org.resume(interrupted)
-    answer = acme.people.refused("alice", "approve --reapprove --yes --json")
+    people.org.change(notes=settings)
+    people.org.resume(interrupted)
+    answer = people.refused("alice", "approve --reapprove --yes --json")
     assert answer.json["left_out"] == {"widget@1.0": "job.token"}
 
 
-def test_an_old_token_does_not_reopen_a_canceled_request(acme: Acme, interrupted: Request) -> None:
-    org = acme.people.org
+def test_an_old_token_does_not_reopen_a_canceled_request(people: CliOrg, interrupted: Request) -> None:
+    org = people.org
     org.change()
     org.reject(org.resume(interrupted), "bob")
     org.resume(interrupted)
-    acme.check_nobody_approves("not valid at the time")
+    check_nobody_approves(people, "not valid at the time")

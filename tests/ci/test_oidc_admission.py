@@ -12,9 +12,7 @@ from typing import Any
 import grpc
 import pytest
 
-from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.services import oidc_admission
-from coordinator.services.context import ServiceContext
 from coordinator.services.oidc_admission import JobResumer
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
@@ -32,7 +30,7 @@ from quorumseal.statements.notes import require_readable
 from quorumseal.statements.policy_settings import Target
 from tests.harness.documents import GOOD, HOUR, rejection, subject
 from tests.harness.grpc_org import METHODS, TLS, GrpcOrg, call_raw_rpc, error_of, now
-from tests.harness.in_memory_org import ROLES, SETTINGS, first_proposal
+from tests.harness.in_memory_org import ROLES, SETTINGS
 from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
 from tests.harness.waiting import MAX_WAIT_SECONDS, wait_for_event
@@ -43,18 +41,15 @@ ASK = JobRequestParams(
 )
 
 
-class Entrance:
+class JobEndpoint:
     """A coordinator that holds the key of the machine signer ci."""
 
     def __init__(self, served: GrpcOrg, issuer: FakeOidcIssuer) -> None:
         self.served, self.issuer = served, issuer
         allowed = issuer.settings(machine="ci")
         settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
-        served.writer.clock.record_agreement()
-        served.writer.run(
-            lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now(), notes=settings.to_json()))
-        ).result(MAX_WAIT_SECONDS)
-        self.host = ServiceContext(served.writer, BundleWriter(served.writer, ()), Path())
+        served.adopt_first_policy(notes=settings.to_json())
+        self.host = served.service_context()
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
 
     def mint(self, **changed: Any) -> bytes:
@@ -74,54 +69,54 @@ class Entrance:
 
 
 @pytest.fixture
-def entrance(tmp_path: Path) -> Iterator[Entrance]:
+def endpoint(tmp_path: Path) -> Iterator[JobEndpoint]:
     with GrpcOrg(str(tmp_path / "database"), founded=False) as served, issuing() as issuer:
-        yield Entrance(served, issuer)
+        yield JobEndpoint(served, issuer)
 
 
 def test_a_job_request_is_made_on_behalf_of_the_tokens_user_with_the_token_as_evidence(
-    entrance: Entrance,
+    endpoint: JobEndpoint,
 ) -> None:
-    entrance.send(token := entrance.mint())
-    (ceremony_state,) = entrance.cases()
+    endpoint.send(token := endpoint.mint())
+    (ceremony_state,) = endpoint.cases()
     assert (ceremony_state.request.signer, ceremony_state.request.on_behalf_of) == ("ci", "rita")
     assert ceremony_state.request.artifacts == (subject(),)
     listed = require_readable(ceremony_state.notes).evidence
-    found = entrance.host.attachments([evidence.attachment for evidence in listed])
+    found = endpoint.host.attachments([evidence.attachment for evidence in listed])
     evidence = {evidence.name: found[evidence.attachment].content for evidence in listed}
     assert evidence == {"junit.xml": REPORT, "job.jwt": token}
 
 
-def test_a_job_can_attach_two_mebibytes_of_evidence(entrance: Entrance) -> None:
+def test_a_job_can_attach_two_mebibytes_of_evidence(endpoint: JobEndpoint) -> None:
     large = bytes(2 << 20)
     audience = replace(ASK, evidence={"scan": digest_of(large)}).audience
-    entrance.send(entrance.issuer.mint(audience), evidence={"scan": large})
-    assert len(entrance.cases()) == 1
+    endpoint.send(endpoint.issuer.mint(audience), evidence={"scan": large})
+    assert len(endpoint.cases()) == 1
 
 
 def test_repeating_a_job_request_creates_no_duplicate_while_it_is_open_or_approved(
-    entrance: Entrance,
+    endpoint: JobEndpoint,
 ) -> None:
     with ThreadPoolExecutor(4) as threads:
-        list(threads.map(entrance.send, [entrance.mint(jti=jti) for jti in "aabc"]))
-    (ceremony_state,) = entrance.cases()
-    entrance.served.approve(ceremony_state.request)
-    entrance.send(entrance.mint(jti="d"))
-    assert [ceremony_state.is_committed for ceremony_state in entrance.cases()] == [True]
+        list(threads.map(endpoint.send, [endpoint.mint(jti=jti) for jti in "aabc"]))
+    (ceremony_state,) = endpoint.cases()
+    endpoint.served.approve(ceremony_state.request)
+    endpoint.send(endpoint.mint(jti="d"))
+    assert [ceremony_state.is_committed for ceremony_state in endpoint.cases()] == [True]
 
 
-def test_a_replayed_token_does_not_reopen_a_rejected_request(entrance: Entrance) -> None:
-    claims = entrance.issuer.claims(ASK.audience, "1.0", now())
-    entrance.send(token := write_token(claims, rsa_key("first")))
-    entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
+def test_a_replayed_token_does_not_reopen_a_rejected_request(endpoint: JobEndpoint) -> None:
+    claims = endpoint.issuer.claims(ASK.audience, "1.0", now())
+    endpoint.send(token := write_token(claims, rsa_key("first")))
+    endpoint.served.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
     # A replay is recognized by the token's claims, even if its bytes differ.
     same_claims = write_token(dict(reversed(claims.items())), rsa_key("first"))
     assert same_claims != token
-    assert error_of(entrance.send, same_claims).code == "job.used"
+    assert error_of(endpoint.send, same_claims).code == "job.used"
     respelt = token[:-1] + bytes([token[-1] + 1])  # PyJWT rejects base64 whose unused bits are not zero.
-    assert [error_of(entrance.send, sent).code for sent in (token, respelt)] == ["job.used", "job.token"]
-    entrance.send(entrance.mint(jti="run again"))
-    assert [ceremony_state.ending for ceremony_state in entrance.cases()] == ["rejected", None]
+    assert [error_of(endpoint.send, sent).code for sent in (token, respelt)] == ["job.used", "job.token"]
+    endpoint.send(endpoint.mint(jti="run again"))
+    assert [ceremony_state.ending for ceremony_state in endpoint.cases()] == ["rejected", None]
 
 
 @pytest.mark.parametrize(
@@ -138,37 +133,37 @@ def test_a_replayed_token_does_not_reopen_a_rejected_request(entrance: Entrance)
     ],
 )
 def test_an_expired_untrusted_or_mismatched_token_opens_no_request(
-    entrance: Entrance, claims: dict[str, Any], sent: dict[str, Any], cause: str
+    endpoint: JobEndpoint, claims: dict[str, Any], sent: dict[str, Any], cause: str
 ) -> None:
-    error = error_of(entrance.send, entrance.mint(**claims), **sent)
-    assert (error.code, error.facts, entrance.served.state.open_ceremonies) == (
+    error = error_of(endpoint.send, endpoint.mint(**claims), **sent)
+    assert (error.code, error.facts, endpoint.served.state.open_ceremonies) == (
         "job.token",
         {"cause": cause},
         {},
     )
 
 
-def test_evidence_with_the_file_name_of_the_job_token_is_refused(entrance: Entrance) -> None:
-    token = entrance.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
-    assert error_of(entrance.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
+def test_evidence_with_the_file_name_of_the_job_token_is_refused(endpoint: JobEndpoint) -> None:
+    token = endpoint.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
+    assert error_of(endpoint.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
 
 
-def test_only_job_tokens_authorize_the_job_rpc_and_they_authorize_no_other_rpc(entrance: Entrance) -> None:
-    header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
+def test_only_job_tokens_authorize_the_job_rpc_and_they_authorize_no_other_rpc(endpoint: JobEndpoint) -> None:
+    header = (("authorization", f"Job widget@1.0 {endpoint.mint().decode()}"),)
     others = {method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
     for method in others - {"RequestReleaseForJob"}:
-        assert error_of(call_raw_rpc, entrance.served, method, b"", header).code == "caller.token", method
-    assert error_of(call_raw_rpc, entrance.served, "RequestReleaseForJob", b"").code == "caller.token"
+        assert error_of(call_raw_rpc, endpoint.served, method, b"", header).code == "caller.token", method
+    assert error_of(call_raw_rpc, endpoint.served, "RequestReleaseForJob", b"").code == "caller.token"
 
 
-def test_a_forged_token_is_refused_before_the_request_body_is_read(entrance: Entrance) -> None:
-    forged, over = write_token(entrance.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
+def test_a_forged_token_is_refused_before_the_request_body_is_read(endpoint: JobEndpoint) -> None:
+    forged, over = write_token(endpoint.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
 
     def never() -> Iterator[bytes]:
         wait_for_event(over)
         yield from ()
 
-    call: Any = entrance.served.channel().stream_unary(f"/{SERVICE}/RequestReleaseForJob")
+    call: Any = endpoint.served.channel().stream_unary(f"/{SERVICE}/RequestReleaseForJob")
     with pytest.raises(grpc.RpcError) as raised:
         call(never(), 30, (("authorization", f"Job widget@1.0 {forged.decode()}"),))
     over.set()
@@ -176,111 +171,111 @@ def test_a_forged_token_is_refused_before_the_request_body_is_read(entrance: Ent
 
 
 def test_issuer_keys_are_fetched_at_most_once_a_minute(
-    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+    endpoint: JobEndpoint, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    entrance.send(entrance.mint())
-    entrance.issuer.keys = {"next": rsa_key("other")}
+    endpoint.send(endpoint.mint())
+    endpoint.issuer.keys = {"next": rsa_key("other")}
     for _ in range(3):
-        assert error_of(entrance.send, entrance.mint()).facts == {"cause": "kid"}
-    assert entrance.issuer.calls == len(("its configuration", "its keys"))
-    monkeypatch.setattr(entrance.host, "now", lambda: now() + timedelta(minutes=1))
-    entrance.send(entrance.mint())
+        assert error_of(endpoint.send, endpoint.mint()).facts == {"cause": "kid"}
+    assert endpoint.issuer.calls == len(("its configuration", "its keys"))
+    monkeypatch.setattr(endpoint.host, "now", lambda: now() + timedelta(minutes=1))
+    endpoint.send(endpoint.mint())
 
 
 def test_a_failed_fetch_of_issuer_keys_is_not_retried_immediately(
-    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+    endpoint: JobEndpoint, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    token = entrance.mint()
+    token = endpoint.mint()
     monkeypatch.setattr("tests.harness.oidc_issuer.write_jwk", lambda *_: "no key")
-    assert [error_of(entrance.send, token).code for _ in range(3)] == ["job.issuer"] * 3
-    assert entrance.issuer.calls == len(("its configuration", "its keys"))
+    assert [error_of(endpoint.send, token).code for _ in range(3)] == ["job.issuer"] * 3
+    assert endpoint.issuer.calls == len(("its configuration", "its keys"))
 
 
 def test_job_requests_are_refused_unless_the_coordinator_has_the_listed_machine_key(
-    entrance: Entrance,
+    endpoint: JobEndpoint,
 ) -> None:
     for admit, code in (
         (None, "job.closed"),
-        (oidc_admission.OidcAdmission(entrance.host, secret("x")).admit, "statement.signature"),
+        (oidc_admission.OidcAdmission(endpoint.host, secret("x")).admit, "statement.signature"),
     ):
-        entrance.served.job_admission = admit
+        endpoint.served.job_admission = admit
         with pytest.raises(QuorumsealError) as raised:
-            entrance.send(entrance.mint())
+            endpoint.send(endpoint.mint())
         assert raised.value.code == code
 
 
-def change_policy(entrance: Entrance, **changes: Any) -> None:
-    proposal = entrance.served.propose("alice bob", **changes)
-    entrance.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(
+def change_policy(endpoint: JobEndpoint, **changes: Any) -> None:
+    proposal = endpoint.served.propose("alice bob", **changes)
+    endpoint.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(
         MAX_WAIT_SECONDS
     )
 
 
-def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(entrance: Entrance) -> None:
-    entrance.send(entrance.mint())
-    resumer = JobResumer(entrance.host, secret("ci"))
+def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(endpoint: JobEndpoint) -> None:
+    endpoint.send(endpoint.mint())
+    resumer = JobResumer(endpoint.host, secret("ci"))
     for _ in range(2):
-        change_policy(entrance)
+        change_policy(endpoint)
         resumer.work()
-        JobResumer(entrance.host, secret("ci")).work()  # The coordinator has restarted.
-    cases = entrance.cases()
+        JobResumer(endpoint.host, secret("ci")).work()  # The coordinator has restarted.
+    cases = endpoint.cases()
     assert (cases[-1].ending, find_predecessors(cases[-1], cases), len(cases)) == (None, cases[:2], 3)
 
 
-def test_a_request_is_not_resumed_if_the_new_policy_refuses_its_token(entrance: Entrance) -> None:
-    entrance.send(entrance.mint())
+def test_a_request_is_not_resumed_if_the_new_policy_refuses_its_token(endpoint: JobEndpoint) -> None:
+    endpoint.send(endpoint.mint())
     change_policy(
-        entrance, notes=replace(require_readable(entrance.served.state.settings), accounts=None).to_json()
+        endpoint, notes=replace(require_readable(endpoint.served.state.settings), accounts=None).to_json()
     )
-    JobResumer(entrance.host, secret("ci")).work()
-    assert not entrance.served.state.open_ceremonies
+    JobResumer(endpoint.host, secret("ci")).work()
+    assert not endpoint.served.state.open_ceremonies
 
 
 def test_resuming_a_job_request_is_retried_after_an_issuer_outage(
-    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+    endpoint: JobEndpoint, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(_: str) -> None:
         raise UserFacingError("job.issuer", "The issuer is down", "")
 
-    entrance.send(entrance.mint())
-    change_policy(entrance)
-    resumer = JobResumer(entrance.host, secret("ci"))
+    endpoint.send(endpoint.mint())
+    change_policy(endpoint)
+    resumer = JobResumer(endpoint.host, secret("ci"))
     with monkeypatch.context() as patch:
         patch.setattr("quorumseal.interop.job_request_checks.fetch_keys", fail)
         assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
-    assert len(entrance.served.state.open_ceremonies) == 1
+    assert len(endpoint.served.state.open_ceremonies) == 1
 
 
-def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(entrance: Entrance) -> None:
+def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(endpoint: JobEndpoint) -> None:
     target = Target(name="widget-pypi", product="widget", files=("widget-{version}-*.whl",))
-    settings = replace(require_readable(entrance.served.state.settings), targets=(target,))
-    change_policy(entrance, notes=settings.to_json())
-    assert (error_of(entrance.send, entrance.mint()).code, entrance.cases()) == ("request.target_files", [])
+    settings = replace(require_readable(endpoint.served.state.settings), targets=(target,))
+    change_policy(endpoint, notes=settings.to_json())
+    assert (error_of(endpoint.send, endpoint.mint()).code, endpoint.cases()) == ("request.target_files", [])
 
 
-def ask_for_ticket(entrance: Entrance, token: bytes) -> wire.RequestReleaseForJobResponse:
+def ask_for_ticket(endpoint: JobEndpoint, token: bytes) -> wire.RequestReleaseForJobResponse:
     artifacts = [canonical_json(subject().to_json())]
     message = wire.RequestReleaseForJobRequest(artifacts=artifacts, evidence={"junit.xml": REPORT})
     header = ((AUTH_HEADER, f"Job widget@1.0 {token.decode()}"),)
-    answer = call_raw_rpc(entrance.served, "RequestReleaseForJob", message.SerializeToString(), header)
+    answer = call_raw_rpc(endpoint.served, "RequestReleaseForJob", message.SerializeToString(), header)
     return wire.RequestReleaseForJobResponse.FromString(answer)
 
 
-def test_a_token_that_is_in_the_log_gets_no_upload_ticket(entrance: Entrance) -> None:
-    first, second = entrance.mint(jti="first"), entrance.mint(jti="second")
-    assert ask_for_ticket(entrance, first).upload_token
-    assert ask_for_ticket(entrance, first) == wire.RequestReleaseForJobResponse()
-    entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
-    assert ask_for_ticket(entrance, second).upload_token
-    assert [ask_for_ticket(entrance, token).upload_token for token in (first, second)] == ["", ""]
-    rerun = ask_for_ticket(entrance, entrance.mint(jti="third"))
+def test_a_token_that_is_in_the_log_gets_no_upload_ticket(endpoint: JobEndpoint) -> None:
+    first, second = endpoint.mint(jti="first"), endpoint.mint(jti="second")
+    assert ask_for_ticket(endpoint, first).upload_token
+    assert ask_for_ticket(endpoint, first) == wire.RequestReleaseForJobResponse()
+    endpoint.served.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
+    assert ask_for_ticket(endpoint, second).upload_token
+    assert [ask_for_ticket(endpoint, token).upload_token for token in (first, second)] == ["", ""]
+    rerun = ask_for_ticket(endpoint, endpoint.mint(jti="third"))
     assert rerun.upload_token
-    assert rerun.request_digest == entrance.cases()[1].request.digest
+    assert rerun.request_digest == endpoint.cases()[1].request.digest
 
 
-def test_a_ticket_can_only_upload_the_files_of_its_own_request(entrance: Entrance) -> None:
-    served, issued = entrance.served, ask_for_ticket(entrance, entrance.mint())
+def test_a_ticket_can_only_upload_the_files_of_its_own_request(endpoint: JobEndpoint) -> None:
+    served, issued = endpoint.served, ask_for_ticket(endpoint, endpoint.mint())
     ticket = ((AUTH_HEADER, issued.upload_token),)
 
     def put(request: str, content: bytes, header: tuple[tuple[str, str]] = ticket) -> None:

@@ -23,6 +23,7 @@ from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.services.context import ServiceContext
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError
@@ -81,10 +82,7 @@ class GrpcOrg(ExitStack):
         self.writer.start()
         self.callback(self.writer.close)
         if founded:
-            self.writer.clock.record_agreement()
-            self.writer.run(lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now()))).result(
-                MAX_WAIT_SECONDS
-            )
+            self.adopt_first_policy()
         self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
         self.artifact_directory = Path(self.enter_context(TemporaryDirectory()))
@@ -112,6 +110,16 @@ class GrpcOrg(ExitStack):
     def state(self) -> LogState:
         assert self.writer.head is not None
         return self.writer.head.state
+
+    def adopt_first_policy(self, **changes: Any) -> None:
+        """Start the log. ``changes`` overrides fields of the policy."""
+        proposal = first_proposal(at=now(), **changes)
+        self.writer.clock.record_agreement()
+        self.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
+
+    def service_context(self, settings_file: Path = Path("coordinator.toml")) -> ServiceContext:
+        """Return the context that this coordinator would give to a service, such as the dashboard."""
+        return ServiceContext(self.writer, BundleWriter(self.writer, ()), settings_file)
 
     def link(self, who: str | PrivateKey, *, address: str = "", patience: float = 0) -> Transport:
         """Return a client that authenticates with a member's agent key, or with the given private key."""

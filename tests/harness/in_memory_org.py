@@ -26,15 +26,20 @@ from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.record.finding_types import Finding, write_findings
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState, append_entry, outcomes_of
 from quorumseal.replay.log_store import MemoryStore
+from quorumseal.rpc.transfer_files import Item
+from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.approval_renewal import draft_resumed_request
 from quorumseal.rules.bundle_builder import make_bundle, make_status
 from quorumseal.rules.proposals import Proposal, build_signed_policy, sign_proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
-from quorumseal.statements.notes import KeyBlock, RequestNotes, require_readable
+from quorumseal.statements.attachments import SALT_BYTES, Attachment
+from quorumseal.statements.notes import DecisionNotes, KeyBlock, RequestNotes, require_readable
 from quorumseal.statements.policy_settings import AgentKey, PolicySettings
 from tests.harness.documents import (
     DAY,
@@ -139,6 +144,10 @@ class InMemoryOrg:
         self, root: Root = ROOT, by: str = INITIAL_SIGNERS, *, at: datetime = START, **changes: Any
     ) -> None:
         self.now, self.store, self.log_key = at, MemoryStore(), "log"
+        self.attachments: dict[str, Attachment] = {}
+        self.ended_logs: list[LogPage] = []
+        self.signs_findings = False
+        """Whether an approval refers to an empty list of findings unless the test gives it other notes."""
         state_machine = CoordinatorStateMachine(None, self.store, at=at)
         state_machine.adopt_policy(first_proposal(root, by, at=at, **changes))
         assert state_machine.state is not None
@@ -195,6 +204,8 @@ class InMemoryOrg:
         self, asked: Request, by: str = "alice carol", roles: str = ROLES, checks: str = "", **changes: Any
     ) -> Request:
         """Submit an approval by each key in ``by``, and return the request."""
+        if self.signs_findings:
+            changes = {"notes": self.decision_notes(), **changes}
         for label in by.split():
             self.submit(approval(label, asked, self.now, roles, checks, **changes))
         return asked
@@ -269,8 +280,10 @@ class InMemoryOrg:
         return replace(proposal, inherited=outcomes_of(state, self.store)) if is_new_log else proposal
 
     def adopt(self, proposal: Proposal) -> None:
+        ended = [self.page()] if proposal.policy.log.origin != self.state.policy.log.origin else []
         with self.step() as state_machine:
             state_machine.adopt_policy(proposal)
+        self.ended_logs = [*self.ended_logs, *ended]  # A shallow copy of this object may share the old list.
 
     def change(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> None:
         """Propose and adopt the next policy."""
@@ -327,3 +340,38 @@ class InMemoryOrg:
         made = make_status(self.state, self.store, self.prove, at=self.now)
         assert made is not None, "no witness has seen a status entry"
         return write_file(StatusFile(signed=made[0], status=sign(made[1], self.log_key)))
+
+    def attach(self, content: str | bytes) -> str:
+        """Store the content as an attachment, and return the attachment's digest."""
+        made = Attachment.of(
+            content.encode() if isinstance(content, str) else content, salt=bytes(SALT_BYTES)
+        )
+        self.attachments[made.digest] = made
+        return made.digest
+
+    def request_notes(self, why: str, **more: Any) -> dict[str, Any]:
+        """Return the ``notes`` field for a request that gives this reason."""
+        return dict(RequestNotes(deadline=self.now + 3 * DAY, reason=self.attach(why), **more).to_json())
+
+    def decision_notes(self, *findings: Finding, why: str | None = None) -> dict[str, Any]:
+        """Return the ``notes`` field for a decision with these findings and an optional reason."""
+        reason = None if why is None else self.attach(why)
+        return dict(DecisionNotes(findings=self.attach(write_findings(findings)), reason=reason).to_json())
+
+    def record(self, version: str = "1.0") -> ReleaseRecord:
+        """Return the release record for this version of widget."""
+        cases = ceremonies_of(self.store, "widget", version)
+        at_hand = {
+            digest: self.attachments[digest] for digest in digests_to_read(cases) & self.attachments.keys()
+        }
+        return make_record(cases, self.state, self.store, at_hand, at=self.now)
+
+    def page(self) -> LogPage:
+        """Return the current log as a single page."""
+        entries = tuple(stored.entry.data for stored in self.store.entries[self.state.first :])
+        origin = self.state.policy.log.origin
+        return LogPage(origin=origin, start=0, entries=entries, checkpoint=self.checkpoint(), is_last=True)
+
+    def export(self) -> list[Item]:
+        """Return the contents of a log export: all replaced logs, the current log, and the attachments."""
+        return [*self.ended_logs, self.page(), *self.attachments.values()]

@@ -88,28 +88,30 @@ def error_of(work: Callable[[], object]) -> str:
     return explain_policy_error(caught.value).reason
 
 
-class OrgFromPolicyFile(InMemoryOrg):
-    def __init__(self, file: str = FILE) -> None:
-        first = first_proposal(file)
-        assert first.root is not None
-        super().__init__(
-            first.root,
-            **{name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes", "expires")},
-        )
+def org_from_file(file: str = FILE) -> InMemoryOrg:
+    first = first_proposal(file)
+    assert first.root is not None
+    return InMemoryOrg(
+        first.root,
+        **{name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes", "expires")},
+    )
 
-    @property
-    def memory(self) -> PolicyContext:
-        """The context of a signer with a new laptop, whose only evidence of past times is from witnesses."""
-        return PolicyContext(state=self.state, history=self.store, stored_before=lambda _: 0)
 
-    def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:
-        config = policy_config_of(self.state.root, self.state.policy)
-        return draft_change(config, PolicyEditOptions(**wishes), enrollments, self.memory, at=self.now)
+def context_of(org: InMemoryOrg) -> PolicyContext:
+    """Return the context of a signer on a new laptop, whose only evidence of past times is from witnesses."""
+    return PolicyContext(state=org.state, history=org.store, stored_before=lambda _: 0)
 
-    def signed(self, proposal: Proposal, by: str = "alice bob") -> Proposal:
-        for label in by.split():
-            proposal = sign_proposal(proposal, secret(label), self.state)
-        return proposal
 
-    def grant(self, *enrollments: Enrollment, **wishes: Any) -> None:
-        self.adopt(self.signed(self.wish(*enrollments, **wishes)))
+def draft_edit(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> Proposal:
+    config = policy_config_of(org.state.root, org.state.policy)
+    return draft_change(config, PolicyEditOptions(**options), enrollments, context_of(org), at=org.now)
+
+
+def with_signatures(org: InMemoryOrg, proposal: Proposal, by: str = "alice bob") -> Proposal:
+    for label in by.split():
+        proposal = sign_proposal(proposal, secret(label), org.state)
+    return proposal
+
+
+def apply_edit(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> None:
+    org.adopt(with_signatures(org, draft_edit(org, *enrollments, **options)))

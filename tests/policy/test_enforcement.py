@@ -16,32 +16,41 @@ from quorumseal.policy.proposal_checks import MAX_POLICY_LIFETIME, check_change,
 from tests.harness.documents import DAY, START, names
 from tests.harness.keys import key
 from tests.kernel.results import MALFORMED, answer
-from tests.policy.harness import FILE, OrgFromPolicyFile, error_of, first_proposal, with_policy
+from tests.policy.harness import (
+    FILE,
+    context_of,
+    draft_edit,
+    error_of,
+    first_proposal,
+    org_from_file,
+    with_policy,
+)
 
 ALICES_KEYS = (key("alice"), key("alice/witness"))
 
 
 @pytest.mark.parametrize("lifetime", [timedelta(0), MAX_POLICY_LIFETIME + DAY], ids=["expired", "too long"])
 def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(lifetime: timedelta) -> None:
-    org = OrgFromPolicyFile()
-    proposal = with_policy(org.wish(), expires=org.now + lifetime)
-    error = error_of(lambda: check_change(proposal, org.memory, at=org.now))
+    org = org_from_file()
+    proposal = with_policy(draft_edit(org), expires=org.now + lifetime)
+    error = error_of(lambda: check_change(proposal, context_of(org), at=org.now))
     assert "not within the next two years" in error
 
 
 def test_no_change_is_drafted_while_the_current_settings_are_unreadable() -> None:
     """The draft would silently drop the settings that this version does not know."""
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.change_by_newer_version()
     config = read_policy_config(FILE)
     assert (
-        answer(draft_change, config, PolicyEditOptions(), (), org.memory, at=org.now) == "policy.unreadable"
+        answer(draft_change, config, PolicyEditOptions(), (), context_of(org), at=org.now)
+        == "policy.unreadable"
     )
 
 
 def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
-    org = OrgFromPolicyFile()
-    assert "Cannot unblock dan" in error_of(lambda: org.wish(unblock=names("dan")))
+    org = org_from_file()
+    assert "Cannot unblock dan" in error_of(lambda: draft_edit(org, unblock=names("dan")))
 
 
 def test_an_initial_signer_refuses_a_first_policy_without_a_root() -> None:

@@ -14,8 +14,16 @@ from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.proposal_review import review_change
 from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.harness.documents import names
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
-from tests.policy.harness import OrgFromPolicyFile, enrollment, error_of
+from tests.policy.harness import (
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    org_from_file,
+)
 
 ONLY_CLASSICAL = "Only a classical key confirms"
 
@@ -32,100 +40,105 @@ def dans(signing: Key, agent: Key, voucher: Key) -> Enrollment:
 UPGRADE = dans(hybrid("dan"), hybrid("dan/witness"), key("dan"))
 
 
-def upgraded_org() -> OrgFromPolicyFile:
-    org = OrgFromPolicyFile()
-    org.grant(UPGRADE)
+def upgraded_org() -> InMemoryOrg:
+    org = org_from_file()
+    apply_edit(org, UPGRADE)
     return org
 
 
 def test_listed_keys_can_gain_second_keys_without_a_warning() -> None:
-    org = OrgFromPolicyFile()
-    proposal = org.wish(UPGRADE)
-    check_change(proposal, org.memory, at=org.now)
+    org = org_from_file()
+    proposal = draft_edit(org, UPGRADE)
+    check_change(proposal, context_of(org), at=org.now)
     assert keyring_of(proposal.policy).keys_of("dan") == (hybrid("dan"), hybrid("dan/witness"))
-    review = review_change(proposal, org.memory, at=org.now)
+    review = review_change(proposal, context_of(org), at=org.now)
     assert "key_reused" not in {warning.kind for warning in review.warnings}
     assert [unknown.kind for unknown in review.unknowns] == ["confirm_new_keys"]
 
 
 @pytest.mark.parametrize("signing", [hybrid("dan"), hybrid("dan/2"), key("dan/2")])
 def test_a_classical_key_alone_does_not_confirm_a_hybrid_key(signing: Key) -> None:
-    org, forged = OrgFromPolicyFile(), dans(signing, hybrid("dan/2/witness"), key("dan"))
-    assert ONLY_CLASSICAL in error_of(lambda: org.wish(forged, is_unattended=True))
+    org, forged = org_from_file(), dans(signing, hybrid("dan/2/witness"), key("dan"))
+    assert ONLY_CLASSICAL in error_of(lambda: draft_edit(org, forged, is_unattended=True))
     compared = frozenset({fingerprint(hybrid("dan/2/witness"))})
-    proposal = org.wish(forged, is_unattended=True, confirmed=compared)
+    proposal = draft_edit(org, forged, is_unattended=True, confirmed=compared)
     assert keyring_of(proposal.policy).keys_of("dan") == forged.keys
 
 
 def test_the_fingerprint_of_a_classical_key_does_not_confirm_the_agent() -> None:
-    org, forged = OrgFromPolicyFile(), enrollment("eve", agent_key=hybrid("eve/witness"))
+    org, forged = org_from_file(), enrollment("eve", agent_key=hybrid("eve/witness"))
     compared, add = frozenset({fingerprint(key("eve"))}), {"eve": names("")}
     assert ONLY_CLASSICAL in error_of(
-        lambda: org.wish(forged, add=add, is_unattended=True, confirmed=compared)
+        lambda: draft_edit(org, forged, add=add, is_unattended=True, confirmed=compared)
     )
 
 
 def test_a_classical_spare_key_does_not_confirm_the_replacement_of_hybrid_keys() -> None:
     org = upgraded_org()
-    org.grant(replace(dans(key("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
+    apply_edit(org, replace(dans(key("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
     forged = dans(key("dan/2"), key("dan/2/witness"), key("dan/spare"))
-    assert ONLY_CLASSICAL in error_of(lambda: org.wish(forged, is_unattended=True))
-    org.wish(replace(forged, agent_key=hybrid("dan/witness")), is_unattended=True)  # His own agent signed.
+    assert ONLY_CLASSICAL in error_of(lambda: draft_edit(org, forged, is_unattended=True))
+    draft_edit(
+        org, replace(forged, agent_key=hybrid("dan/witness")), is_unattended=True
+    )  # His own agent signed.
 
 
 def test_a_listed_hybrid_key_confirms_its_successor() -> None:
     rotation = dans(hybrid("dan/2"), hybrid("dan/2/witness"), hybrid("dan"))
     assert (
-        keyring_of(upgraded_org().wish(rotation, is_unattended=True).policy).keys_of("dan") == rotation.keys
+        keyring_of(draft_edit(upgraded_org(), rotation, is_unattended=True).policy).keys_of("dan")
+        == rotation.keys
     )
 
 
 def test_a_hardware_key_returns_with_a_new_second_key_but_never_with_the_old_one() -> None:
     org, add = upgraded_org(), {"dan": names("")}
-    org.grant(replace(dans(hybrid("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
+    apply_edit(org, replace(dans(hybrid("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
     again = dans(hybrid("dan", "new"), hybrid("dan/2/witness"), key("dan/invitation"))
-    assert "Only the coordinator claims" in error_of(lambda: org.wish(again, add=add, is_unattended=True))
-    check_change(org.wish(again, add=add), org.memory, at=org.now)
-    org.grant(again, add=add)
+    assert "Only the coordinator claims" in error_of(
+        lambda: draft_edit(org, again, add=add, is_unattended=True)
+    )
+    check_change(draft_edit(org, again, add=add), context_of(org), at=org.now)
+    apply_edit(org, again, add=add)
     assert keyring_of(org.state.policy).signing["dan"] == (hybrid("dan", "new"), hybrid("dan/spare"))
 
-    replayed = org.wish(replace(again, key=hybrid("dan")), add=add)
+    replayed = draft_edit(org, replace(again, key=hybrid("dan")), add=add)
     assert keyring_of(replayed.policy).signing["dan"] == (hybrid("dan", "new"), hybrid("dan/spare"))
     restored = drafted_carelessly(org, replace(again, key=hybrid("dan")), add)
-    assert "second key that was replaced" in error_of(lambda: check_change(restored, org.memory, at=org.now))
+    assert "second key that was replaced" in error_of(
+        lambda: check_change(restored, context_of(org), at=org.now)
+    )
 
 
-def drafted_carelessly(
-    org: OrgFromPolicyFile, enrolled: Enrollment, add: dict[str, frozenset[str]]
-) -> Proposal:
+def drafted_carelessly(org: InMemoryOrg, enrolled: Enrollment, add: dict[str, frozenset[str]]) -> Proposal:
     """Return the proposal of an administrator whose modified agent lists any second key."""
     with patch("quorumseal.policy.policy_edits.reuses_second_key", return_value=False):
-        return org.wish(enrolled, add=add)
+        return draft_edit(org, enrolled, add=add)
 
 
 @pytest.mark.parametrize("stolen", ["dan", "dan/witness"])
 def test_signers_refuse_a_second_key_that_belonged_to_another_key(stolen: str) -> None:
     org = upgraded_org()
-    org.grant(remove=names("dan"))
+    apply_edit(org, remove=names("dan"))
     proposal = drafted_carelessly(
         org, enrollment("eve", key=hybrid("eve", stolen)), {"eve": names("security")}
     )
-    assert "belonged to another key" in error_of(lambda: check_change(proposal, org.memory, at=org.now))
+    assert "belonged to another key" in error_of(lambda: check_change(proposal, context_of(org), at=org.now))
 
 
 def test_an_enrollment_that_reuses_a_second_key_does_not_block_other_changes() -> None:
     org = upgraded_org()
-    proposal = org.wish(dans(hybrid("dan/2", "dan"), hybrid("dan/witness"), hybrid("dan")), renew=True)
-    check_change(proposal, org.memory, at=org.now)
+    proposal = draft_edit(org, dans(hybrid("dan/2", "dan"), hybrid("dan/witness"), hybrid("dan")), renew=True)
+    check_change(proposal, context_of(org), at=org.now)
     assert keyring_of(proposal.policy).keys_of("dan") == UPGRADE.keys
 
 
 def test_a_replayed_enrollment_does_not_remove_a_second_key() -> None:
     org = upgraded_org()
     classical = replace(dans(key("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True)
-    org.grant(classical)
-    org.grant(replace(classical, key=hybrid("dan/spare")))
-    replayed = org.wish(classical, renew=True, is_unattended=True)
+    apply_edit(org, classical)
+    apply_edit(org, replace(classical, key=hybrid("dan/spare")))
+    replayed = draft_edit(org, classical, renew=True, is_unattended=True)
     assert keyring_of(replayed.policy).signing["dan"] == (hybrid("dan"), hybrid("dan/spare"))
-    intended = org.wish(classical, add={"dan": names("")})
+    intended = draft_edit(org, classical, add={"dan": names("")})
     assert keyring_of(intended.policy).signing["dan"] == (hybrid("dan"), key("dan/spare"))

@@ -11,7 +11,13 @@ from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
 from tests.harness.documents import names
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.policy.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
+from tests.policy.harness import (
+    FILE,
+    apply_edit,
+    error_of,
+    first_proposal,
+    org_from_file,
+)
 
 WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["jobs"]').replace(
     'requesters = ["managers"]', 'requesters = ["managers", "jobs"]'
@@ -78,8 +84,8 @@ def test_removing_a_machine_signers_last_ci_job_is_marked_as_weakening() -> None
 
 
 def test_removing_a_signer_also_removes_their_ci_account() -> None:
-    org = OrgFromPolicyFile(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
-    org.grant(remove=names("rita"))
+    org = org_from_file(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
+    apply_edit(org, remove=names("rita"))
     assert (org.settings.accounts, org.settings.job_machines) == (None, names("ci"))
 
 

@@ -23,7 +23,7 @@ from quorumseal.statements.policy_settings import AgentKey, agent_keys_of
 from tests.harness.documents import signer
 from tests.harness.in_memory_org import ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
-from tests.policy.harness import OrgFromPolicyFile
+from tests.policy.harness import org_from_file
 
 NAMES: Final = ("erin", "fred", "gina")
 POOL: Final = tuple(key(f"pool/{number}") for number in range(7))
@@ -32,7 +32,7 @@ STEPS: Final = 16
 
 
 def test_a_key_that_is_dropped_and_listed_again_belongs_to_its_latest_owner() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     usual, shared, own = org.state.policy.signers, key("erin"), key("erin/spare")
     erin = signer("erin erin/spare", "security")
     for added in [erin], [erin], [], [], [replace(erin, name="fred", keys=(shared,))], [], []:

@@ -18,8 +18,18 @@ from quorumseal.policy.proposal_builder import DraftBase, draft, keyring_of
 from quorumseal.policy.proposal_review import review_change
 from quorumseal.rules.proposals import Proposal
 from tests.harness.documents import START
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key, owner
-from tests.policy.harness import FILE, JOINED, OrgFromPolicyFile, enrollment
+from tests.policy.harness import (
+    FILE,
+    JOINED,
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    org_from_file,
+    with_signatures,
+)
 
 
 def first_policy(suffix: str, except_for: str = "") -> tuple[Root, Policy]:
@@ -32,7 +42,7 @@ def first_policy(suffix: str, except_for: str = "") -> tuple[Root, Policy]:
     return proposal.root, proposal.policy
 
 
-def with_keys(org: OrgFromPolicyFile, labels: str) -> Proposal:
+def with_keys(org: InMemoryOrg, labels: str) -> Proposal:
     """Draft a change that gives each labeled key to its owner as their only signing key."""
     state, keyring = org.state, keyring_of(org.state.policy)
     signing = {**keyring.signing, **{owner(label): (key(label),) for label in labels.split()}}
@@ -42,16 +52,16 @@ def with_keys(org: OrgFromPolicyFile, labels: str) -> Proposal:
     )
 
 
-def signing_warnings(org: OrgFromPolicyFile, proposal: Proposal, labels: str) -> list[str]:
+def signing_warnings(org: InMemoryOrg, proposal: Proposal, labels: str) -> list[str]:
     own_keys = {*map(key, labels.split())}
-    return [warning.kind for warning in warn_of_classical_signatures(proposal, org.memory, own_keys)]
+    return [warning.kind for warning in warn_of_classical_signatures(proposal, context_of(org), own_keys)]
 
 
 @pytest.fixture
-def mixed() -> OrgFromPolicyFile:
+def mixed() -> InMemoryOrg:
     """An organization that has just given hybrid keys to two of its three administrators."""
-    org = OrgFromPolicyFile()
-    org.adopt(org.signed(with_keys(org, "alice/hybrid bob/hybrid"), "alice/hybrid bob/hybrid"))
+    org = org_from_file()
+    org.adopt(with_signatures(org, with_keys(org, "alice/hybrid bob/hybrid"), "alice/hybrid bob/hybrid"))
     return org
 
 
@@ -94,29 +104,31 @@ def test_the_summary_lists_quorums_that_need_no_hardware_touch_and_the_limits_of
 
 
 def test_signing_in_a_classical_organization_gets_no_warning() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(renew=True)
-    assert signing_warnings(org, org.signed(org.wish(renew_root=True), "alice"), "bob") == []
+    org = org_from_file()
+    apply_edit(org, renew=True)
+    assert signing_warnings(org, with_signatures(org, draft_edit(org, renew_root=True), "alice"), "bob") == []
 
 
 def test_an_administrator_is_warned_before_a_classical_key_completes_a_quorum(
-    mixed: OrgFromPolicyFile,
+    mixed: InMemoryOrg,
 ) -> None:
-    mixed.adopt(mixed.signed(mixed.wish(renew=True), "alice/hybrid bob/hybrid"))
-    for proposal in mixed.wish(renew=True), mixed.wish(renew_root=True):
+    mixed.adopt(with_signatures(mixed, draft_edit(mixed, renew=True), "alice/hybrid bob/hybrid"))
+    for proposal in draft_edit(mixed, renew=True), draft_edit(mixed, renew_root=True):
         assert signing_warnings(mixed, proposal, "carol") == []
-        assert signing_warnings(mixed, mixed.signed(proposal, "alice/hybrid"), "bob/hybrid") == []
+        assert signing_warnings(mixed, with_signatures(mixed, proposal, "alice/hybrid"), "bob/hybrid") == []
         for first, last in ("alice/hybrid", "carol"), ("carol", "alice/hybrid"):
-            assert signing_warnings(mixed, mixed.signed(proposal, first), last) == ["classical_completion"]
+            assert signing_warnings(mixed, with_signatures(mixed, proposal, first), last) == [
+                "classical_completion"
+            ]
 
 
 def test_an_administrator_is_warned_before_endorsing_a_classical_policy_or_root(
-    mixed: OrgFromPolicyFile,
+    mixed: InMemoryOrg,
 ) -> None:
     warned = []
     for signers in "alice/hybrid bob/hybrid", "alice/hybrid carol", "alice/hybrid bob/hybrid":
-        warned.append(signing_warnings(mixed, mixed.wish(renew=True), "alice/hybrid"))
-        mixed.adopt(mixed.signed(mixed.wish(renew=True), signers))
+        warned.append(signing_warnings(mixed, draft_edit(mixed, renew=True), "alice/hybrid"))
+        mixed.adopt(with_signatures(mixed, draft_edit(mixed, renew=True), signers))
     assert warned == [["classical_predecessor"], [], ["classical_predecessor"]]
 
 
@@ -131,9 +143,9 @@ def test_an_administrator_is_warned_before_endorsing_a_classical_policy_or_root(
     ],
 )
 def test_a_change_of_second_keys_is_shown(
-    mixed: OrgFromPolicyFile, label: str, message: str, is_warned: bool
+    mixed: InMemoryOrg, label: str, message: str, is_warned: bool
 ) -> None:
-    review = review_change(with_keys(mixed, label), mixed.memory, at=mixed.now)
+    review = review_change(with_keys(mixed, label), context_of(mixed), at=mixed.now)
     [shown] = [change for change in review.differences if change.kind.startswith(("second_key", "key_added"))]
     assert change_text(shown).startswith(message)
     assert ("hybrid_key_lost" in {warning.kind for warning in review.warnings}) == is_warned

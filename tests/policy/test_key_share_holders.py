@@ -23,13 +23,22 @@ from quorumseal.policy.proposal_review import ProposalReview, review_change
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
 from tests.harness.documents import names
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key, secret
-from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of
+from tests.policy.harness import (
+    FILE,
+    apply_edit,
+    context_of,
+    enrollment,
+    error_of,
+    org_from_file,
+    with_signatures,
+)
 
 LISTED = (ReleaseKey(key=key("release"), products=names("widget")),)
 
 
-def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int = 2) -> KeyShareHolders:
+def made_by(org: InMemoryOrg, who: str = "alice carol rita", needed: int = 2) -> KeyShareHolders:
     agents = agents_of(names(who), org.state.policy)
     said = share_confirmation_message("acme", key("release").id, needed, agents, FIRST_HEAD)
     signed = tuple(secret(f"{name}/witness").sign(said) for name in who.split())
@@ -39,17 +48,15 @@ def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int =
     )
 
 
-def checked(
-    org: OrgFromPolicyFile, *enrollments: Enrollment, listed: Any = LISTED, **wishes: Any
-) -> Proposal:
+def checked(org: InMemoryOrg, *enrollments: Enrollment, listed: Any = LISTED, **options: Any) -> Proposal:
     config = replace(policy_config_of(org.state.root, org.state.policy), release_keys=listed)
-    proposal = draft_change(config, PolicyEditOptions(**wishes), enrollments, org.memory, at=org.now)
-    check_change(proposal, org.memory, at=org.now)
+    proposal = draft_change(config, PolicyEditOptions(**options), enrollments, context_of(org), at=org.now)
+    check_change(proposal, context_of(org), at=org.now)
     return proposal
 
 
-def reviewed(org: OrgFromPolicyFile, *enrollments: Enrollment, **wishes: Any) -> ProposalReview:
-    return review_change(checked(org, *enrollments, **wishes), org.memory, at=org.now)
+def reviewed(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> ProposalReview:
+    return review_change(checked(org, *enrollments, **options), context_of(org), at=org.now)
 
 
 def review_text(review: ProposalReview) -> str:
@@ -58,19 +65,19 @@ def review_text(review: ProposalReview) -> str:
     return "\n".join([*changes, *notice_texts(review.warnings)])
 
 
-def sharing() -> tuple[OrgFromPolicyFile, KeyShareHolders]:
-    org = OrgFromPolicyFile()
+def sharing() -> tuple[InMemoryOrg, KeyShareHolders]:
+    org = org_from_file()
     holders = made_by(org)
-    org.adopt(org.signed(checked(org, holders=holders)))
+    org.adopt(with_signatures(org, checked(org, holders=holders)))
     return org, holders
 
 
 def test_a_threshold_key_is_accepted_only_if_every_holders_agent_confirmed_its_generation() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     honest = made_by(org)
     assert "they generated the key together" in review_text(reviewed(org, holders=honest))
     making, other = honest.making, (ReleaseKey(key=key("own"), products=names("widget")),)
-    for wishes in (
+    for options in (
         {"holders": replace(honest, key=key("own").id), "listed": other},
         {"holders": replace(honest, needed=3)},
         {"holders": replace(honest, names=names("bob carol rita"))},
@@ -79,14 +86,14 @@ def test_a_threshold_key_is_accepted_only_if_every_holders_agent_confirmed_its_g
         {"holders": replace(honest, making=replace(making, confirmations=making.confirmations[::-1]))},
         {"holders": made_by(org, needed=4)},
     ):
-        assert "could have this whole release key" in error_of(lambda: checked(org, **wishes))  # noqa: B023
+        assert "could have this whole release key" in error_of(lambda: checked(org, **options))  # noqa: B023
     new_laptop = enrollment("rita/2", voucher="rita")
     assert "could have this whole" in error_of(lambda: checked(org, new_laptop, holders=honest))
 
 
 def test_an_existing_single_release_key_cannot_be_relabeled_as_a_threshold_key() -> None:
-    org = OrgFromPolicyFile()
-    org.adopt(org.signed(checked(org)))
+    org = org_from_file()
+    org.adopt(with_signatures(org, checked(org)))
     claimed = replace(
         made_by(org), making=DkgAttestation(dealings=FIRST_HEAD, confirmations=(bytes(64),) * 3)
     )
@@ -94,7 +101,7 @@ def test_an_existing_single_release_key_cannot_be_relabeled_as_a_threshold_key()
 
 
 def test_key_share_holders_from_one_role_must_not_reach_the_threshold() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     holders = made_by(org, "alice bob carol")
     assert "The 2 holders in the engineering role could sign" in error_of(
         lambda: checked(org, holders=holders)
@@ -102,7 +109,7 @@ def test_key_share_holders_from_one_role_must_not_reach_the_threshold() -> None:
 
 
 def test_the_review_warns_if_fewer_holders_could_sign_than_a_release_requires() -> None:
-    org = OrgFromPolicyFile(FILE.replace("engineering = 1", "engineering = 2", 1))
+    org = org_from_file(FILE.replace("engineering = 1", "engineering = 2", 1))
     review = reviewed(org, holders=replace(made_by(org), one_administrator=names("alice rita")))
     assert "the computers of alice and rita could sign with the release key alone" in review_text(review)
     assert "2 holders could sign with the release key, although a release requires 3" in review_text(review)
@@ -134,7 +141,7 @@ def test_a_holders_new_agent_weakens_the_policy() -> None:
 
 def test_key_share_holders_survive_a_policy_renewal_and_are_removed_with_their_key() -> None:
     org, holders = sharing()
-    org.grant(renew=True)
+    apply_edit(org, renew=True)
     assert org.settings.holders == holders
     assert "Key shares" in dict(describe_policy(org.state.root, org.state.policy))
     assert "there is no threshold key" in review_text(reviewed(org, listed=()))
@@ -151,7 +158,7 @@ def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_ho
 
 
 def test_key_share_holders_who_all_have_passkeys_must_not_reach_the_threshold() -> None:
-    policy = OrgFromPolicyFile().state.policy
+    policy = org_from_file().state.policy
     signers = tuple(
         replace(signer, keys=(*signer.keys, key(f"{signer.name}/phone"))) if signer.name != "ci" else signer
         for signer in policy.signers

@@ -22,7 +22,14 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal
 from tests.harness.documents import START, names
 from tests.harness.keys import key
-from tests.policy.harness import OrgFromPolicyFile, first_proposal, with_policy
+from tests.policy.harness import (
+    apply_edit,
+    context_of,
+    draft_edit,
+    first_proposal,
+    org_from_file,
+    with_policy,
+)
 
 pytestmark = [pytest.mark.slow, pytest.mark.exploration]
 
@@ -105,10 +112,10 @@ def test_initial_signers_see_every_first_policy_field_except_the_log_key_and_ori
 
 
 def test_every_changed_policy_field_is_either_displayed_or_refused() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
-    org.grant(revoke=names("dan"))
-    state, honest = org.state, org.wish(renew_root=True)
+    apply_edit(org, revoke=names("dan"))
+    state, honest = org.state, draft_edit(org, renew_root=True)
     assert honest.root is not None
 
     def screen(proposal: Proposal) -> list[str]:
@@ -121,7 +128,7 @@ def test_every_changed_policy_field_is_either_displayed_or_refused() -> None:
         if screen(proposal) == said:
             unsaid.add(path)
             with suppress(QuorumsealError):
-                check_change(proposal, org.memory, at=org.now)
+                check_change(proposal, context_of(org), at=org.now)
                 taken.add(path)
     assert taken == set()
     # Auditors see the differences without the checks. These fields link to the past, which witnesses verify.

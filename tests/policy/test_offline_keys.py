@@ -25,43 +25,53 @@ from quorumseal.policy.proposal_review import review_change
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from tests.harness.documents import START, names, sign, signer
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key, key_ids, owner
 from tests.kernel.results import answer
-from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of, first_proposal
+from tests.policy.harness import (
+    FILE,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    first_proposal,
+    org_from_file,
+    with_signatures,
+)
 
 SAFES = "alice/safe bob/safe carol/safe"
 
 
-def config_of(org: OrgFromPolicyFile) -> PolicyConfig:
+def config_of(org: InMemoryOrg) -> PolicyConfig:
     return policy_config_of(org.state.root, org.state.policy)
 
 
-def with_offline_keys(org: OrgFromPolicyFile, labels: str, **options: Any) -> Proposal:
+def with_offline_keys(org: InMemoryOrg, labels: str, **options: Any) -> Proposal:
     """Draft a change after which exactly these keys are offline keys."""
     offline: dict[str, tuple[Key, ...]] = {}
     for label in labels.split():
         offline[owner(label)] = (*offline.get(owner(label), ()), key(label))
     config = replace(config_of(org), offline_keys=offline)
-    return draft_change(config, PolicyEditOptions(**options), (), org.memory, at=org.now)
+    return draft_change(config, PolicyEditOptions(**options), (), context_of(org), at=org.now)
 
 
-def screen_of(org: OrgFromPolicyFile, proposal: Proposal) -> str:
-    check_change(proposal, org.memory, at=org.now)
-    review = review_change(proposal, org.memory, at=org.now)
+def screen_of(org: InMemoryOrg, proposal: Proposal) -> str:
+    check_change(proposal, context_of(org), at=org.now)
+    review = review_change(proposal, context_of(org), at=org.now)
     changes = ["!" * change.weakens + change_text(change) for change in review.differences]
     return "\n".join([*changes, *notice_texts([*review.warnings, *review.unknowns])])
 
 
 @pytest.fixture
-def org() -> OrgFromPolicyFile:
+def org() -> InMemoryOrg:
     """An organization in which all three administrators have offline keys."""
-    org = OrgFromPolicyFile()
-    org.adopt(org.signed(with_offline_keys(org, SAFES), "alice bob alice/safe bob/safe"))
+    org = org_from_file()
+    org.adopt(with_signatures(org, with_offline_keys(org, SAFES), "alice bob alice/safe bob/safe"))
     return org
 
 
 def test_listing_an_offline_key_shows_its_fingerprint_and_asks_for_a_comparison() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     screen = screen_of(org, with_offline_keys(org, "alice/safe", confirmed={fingerprint(key("alice/safe"))}))
     assert f"only policy changes: {fingerprint(key('alice/safe'))}" in screen
     assert f"Remove a key of alice from the root of trust: {fingerprint(key('alice'))}" in screen
@@ -69,17 +79,19 @@ def test_listing_an_offline_key_shows_its_fingerprint_and_asks_for_a_comparison(
     assert "The everyday keys of bob and carol are enough to change the policy" in screen
 
 
-def test_everyday_keys_no_longer_sign_a_policy_or_a_root(org: OrgFromPolicyFile) -> None:
-    for proposal in org.wish(renew=True), with_offline_keys(org, ""):
-        assert awaited_signers(org.signed(proposal, "alice bob carol"), org.state)
-    assert not awaited_signers(org.signed(org.wish(renew=True), "alice/safe carol/safe"), org.state)
+def test_everyday_keys_no_longer_sign_a_policy_or_a_root(org: InMemoryOrg) -> None:
+    for proposal in draft_edit(org, renew=True), with_offline_keys(org, ""):
+        assert awaited_signers(with_signatures(org, proposal, "alice bob carol"), org.state)
+    assert not awaited_signers(
+        with_signatures(org, draft_edit(org, renew=True), "alice/safe carol/safe"), org.state
+    )
     assert find_warnings(org.state.root, org.state.policy, at=org.now) == []
 
 
-def test_stolen_everyday_keys_deceive_only_users_who_pin_the_old_root(org: OrgFromPolicyFile) -> None:
+def test_stolen_everyday_keys_deceive_only_users_who_pin_the_old_root(org: InMemoryOrg) -> None:
     first, current = org.state.signed.root_digests
     thieves = "bob carol"
-    policy = sign(org.wish(renew=True).policy, thieves)
+    policy = sign(draft_edit(org, renew=True).policy, thieves)
     assert answer(open_policy, replace(org.state.signed, policy=policy), current) == "root.quorum"
 
     forged_root = sign(
@@ -91,23 +103,23 @@ def test_stolen_everyday_keys_deceive_only_users_who_pin_the_old_root(org: OrgFr
     assert open_policy(forged, first).root != current
 
 
-def test_the_summary_and_the_list_of_keys_name_offline_keys(org: OrgFromPolicyFile) -> None:
+def test_the_summary_and_the_list_of_keys_name_offline_keys(org: InMemoryOrg) -> None:
     root, policy = org.state.root, org.state.policy
     assert "alice, bob, and carol cannot sign" in dict(describe_policy(root, policy))["Offline keys"]
     assert ("bob (offline)", fingerprint(key("bob/safe"))) in list_keys(root, policy, set(), {})
 
 
-def test_rotating_or_revoking_everyday_keys_keeps_the_root(org: OrgFromPolicyFile) -> None:
-    assert org.wish(enrollment("alice/2", voucher="alice")).root is None
-    theft = org.wish(revoke=names("bob carol"))
-    check_change(theft, org.memory, at=org.now)
+def test_rotating_or_revoking_everyday_keys_keeps_the_root(org: InMemoryOrg) -> None:
+    assert draft_edit(org, enrollment("alice/2", voucher="alice")).root is None
+    theft = draft_edit(org, revoke=names("bob carol"))
+    check_change(theft, context_of(org), at=org.now)
     assert theft.root is None
     assert {revoked.id for revoked in theft.policy.revoked_keys} == key_ids(
         "bob bob/witness carol carol/witness"
     )
 
 
-def test_a_policy_file_without_the_table_keeps_offline_keys(org: OrgFromPolicyFile) -> None:
+def test_a_policy_file_without_the_table_keeps_offline_keys(org: InMemoryOrg) -> None:
     current = config_of(org)
     assert read_policy_config(FILE, current=current).offline_keys == current.offline_keys
     without_carol = FILE.replace(', "carol"]', "]")
@@ -115,41 +127,43 @@ def test_a_policy_file_without_the_table_keeps_offline_keys(org: OrgFromPolicyFi
     assert read_policy_config(f"{FILE}[root.offline_keys]", current=current).offline_keys == {}
 
 
-def test_returning_to_an_everyday_key_is_marked_as_weakening(org: OrgFromPolicyFile) -> None:
+def test_returning_to_an_everyday_key_is_marked_as_weakening(org: InMemoryOrg) -> None:
     screen = screen_of(org, with_offline_keys(org, "alice/safe bob/safe"))
     assert f"!Allow an everyday key of carol to sign policy changes: {fingerprint(key('carol'))}" in screen
 
 
-def test_revoking_the_last_offline_key_removes_only_the_administrator(org: OrgFromPolicyFile) -> None:
-    org.adopt(org.signed(org.wish(enrollment("carol/2", voucher="carol")), "alice/safe bob/safe"))
-    proposal = org.wish(revoke={fingerprint(key("carol/safe"))})
+def test_revoking_the_last_offline_key_removes_only_the_administrator(org: InMemoryOrg) -> None:
+    org.adopt(
+        with_signatures(org, draft_edit(org, enrollment("carol/2", voucher="carol")), "alice/safe bob/safe")
+    )
+    proposal = draft_edit(org, revoke={fingerprint(key("carol/safe"))})
     assert proposal.root is not None
     assert proposal.root.keys == (key("alice/safe"), key("bob/safe"))
     assert {revoked.id for revoked in proposal.policy.revoked_keys} == key_ids("carol/safe")
     assert 'add a spare key with "quorumseal key offline FILE"' in screen_of(org, proposal)
 
 
-def test_a_stolen_offline_key_is_replaced_and_never_listed_again(org: OrgFromPolicyFile) -> None:
+def test_a_stolen_offline_key_is_replaced_and_never_listed_again(org: InMemoryOrg) -> None:
     stolen = {fingerprint(key("carol/safe"))}
     proposal = with_offline_keys(org, "alice/safe bob/safe carol/safe2", revoke=stolen)
     assert f"Revoke the key {min(stolen)} of carol" in screen_of(org, proposal)
-    org.adopt(org.signed(proposal, "alice/safe bob/safe"))
+    org.adopt(with_signatures(org, proposal, "alice/safe bob/safe"))
     assert offline_keys_of(org.state.root, org.state.policy)["carol"] == (key("carol/safe2"),)
     assert "is revoked" in error_of(lambda: with_offline_keys(org, SAFES))
 
 
-def test_removing_an_administrator_drops_their_offline_key(org: OrgFromPolicyFile) -> None:
-    root = org.wish(remove=names("carol")).root
+def test_removing_an_administrator_drops_their_offline_key(org: InMemoryOrg) -> None:
+    root = draft_edit(org, remove=names("carol")).root
     assert root is not None
     assert key("carol/safe") not in root.keys
 
 
 @pytest.mark.parametrize("labels", ["alice", "alice/witness", "alice/safe alice/safe"])
 def test_a_key_that_has_another_use_cannot_be_an_offline_key(labels: str) -> None:
-    assert "has another use" in error_of(lambda: with_offline_keys(OrgFromPolicyFile(), labels))
+    assert "has another use" in error_of(lambda: with_offline_keys(org_from_file(), labels))
 
 
-def test_only_an_administrator_can_have_an_offline_key(org: OrgFromPolicyFile) -> None:
+def test_only_an_administrator_can_have_an_offline_key(org: InMemoryOrg) -> None:
     assert "no such administrator" in error_of(lambda: with_offline_keys(org, "dan/safe"))
 
 

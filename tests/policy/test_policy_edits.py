@@ -14,7 +14,16 @@ from quorumseal.policy.proposal_checks import check_change
 from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.harness.documents import DAY, names
 from tests.harness.keys import key, key_ids
-from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of
+from tests.policy.harness import (
+    FILE,
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    org_from_file,
+    with_signatures,
+)
 
 SPARE = enrollment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
 
@@ -28,17 +37,17 @@ def revoked(proposal: Proposal) -> set[str]:
 
 
 def test_a_draft_without_edit_options_changes_nothing() -> None:
-    org = OrgFromPolicyFile()
-    same = org.wish()
-    check_change(same, org.memory, at=org.now)
+    org = org_from_file()
+    same = draft_edit(org)
+    check_change(same, context_of(org), at=org.now)
     assert same.root is None
     assert compare_policies(org.state.root, org.state.policy, org.state.root, same.policy) == ()
 
 
 def test_an_added_signer_gets_their_enrolled_keys_and_becomes_a_witness() -> None:
-    org = OrgFromPolicyFile()
-    added = org.wish(
-        enrollment("eve"), enrollment("zed"), add={"eve": names("security"), "bob": names("managers")}
+    org = org_from_file()
+    added = draft_edit(
+        org, enrollment("eve"), enrollment("zed"), add={"eve": names("security"), "bob": names("managers")}
     )
     roles = {signer.name: signer.roles for signer in added.policy.signers}
     assert holds(added, "eve", "eve eve/witness")
@@ -48,16 +57,18 @@ def test_an_added_signer_gets_their_enrolled_keys_and_becomes_a_witness() -> Non
     )
     assert "zed" not in roles
     assert "acme/eve" in {witness.name for witness in added.policy.log.witnesses}
-    machine = org.wish(enrollment("eve"), add={"eve": names("security")}, as_machines=True)
+    machine = draft_edit(org, enrollment("eve"), add={"eve": names("security")}, as_machines=True)
     assert "eve" not in machine.policy.persons
 
 
 def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_owner() -> None:
-    org, both = OrgFromPolicyFile(), {"eve": names("security"), "bob": names("")}
-    org.grant(enrollment("eve/phone", agent_key=None), enrollment("bob/phone", agent_key=None), add=both)
+    org, both = org_from_file(), {"eve": names("security"), "bob": names("")}
+    apply_edit(
+        org, enrollment("eve/phone", agent_key=None), enrollment("bob/phone", agent_key=None), add=both
+    )
     next_phones = [enrollment(f"{name}/2/phone", agent_key=None) for name in both]
-    unnamed, named = org.wish(*next_phones), org.wish(*next_phones, add=both)
-    check_change(named, org.memory, at=org.now)
+    unnamed, named = draft_edit(org, *next_phones), draft_edit(org, *next_phones, add=both)
+    check_change(named, context_of(org), at=org.now)
     assert holds(unnamed, "eve", "eve/phone")
     assert holds(unnamed, "bob", "bob bob/phone bob/witness")
     assert holds(named, "eve", "eve/2/phone")
@@ -65,7 +76,7 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
 
 
 @pytest.mark.parametrize(
-    ("enrolled", "wishes", "message"),
+    ("enrolled", "options", "message"),
     [
         ([], {"add": {"eve": names("")}}, "eve has no key, and must join"),
         ([enrollment("eve", key=None)], {"add": {"eve": names("")}}, "eve has no key"),
@@ -82,41 +93,41 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
     ],
 )
 def test_an_impossible_policy_edit_is_refused_with_the_reason(
-    enrolled: list[Enrollment], wishes: dict[str, Any], message: str
+    enrolled: list[Enrollment], options: dict[str, Any], message: str
 ) -> None:
-    assert message in error_of(lambda: OrgFromPolicyFile().wish(*enrolled, **wishes))
+    assert message in error_of(lambda: draft_edit(org_from_file(), *enrolled, **options))
 
 
 def test_the_confirmed_fingerprint_selects_between_two_enrollments() -> None:
     chosen = frozenset({fingerprint(key("eve/2"))})
-    added = OrgFromPolicyFile().wish(
-        enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
+    added = draft_edit(
+        org_from_file(), enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
     )
     assert holds(added, "eve", "eve/2 eve/2/witness")
 
 
 def test_a_departing_signers_keys_are_removed_but_revoked_only_on_request() -> None:
-    org = OrgFromPolicyFile(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
-    gone = org.wish(remove=names("carol"))
+    org = org_from_file(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
+    gone = draft_edit(org, remove=names("carol"))
     assert holds(gone, "carol", "")
     assert (revoked(gone), len(gone.policy.log.witnesses)) == (set(), 1)
     assert gone.root is not None
     assert [signer.name for signer in gone.root.signers] == ["alice", "bob"]
-    org.grant(remove=names("carol"))
-    assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/witness")
+    apply_edit(org, remove=names("carol"))
+    assert revoked(draft_edit(org, revoke=names("carol"))) == key_ids("carol carol/witness")
 
 
 def test_an_enrollment_adds_no_keys_for_a_person_listed_as_without_keys() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     config = replace(policy_config_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
     enrolled = [enrollment("dan/2", voucher="dan"), enrollment("pat")]
-    bare = draft_change(config, PolicyEditOptions(), enrolled, org.memory, at=org.now)
+    bare = draft_change(config, PolicyEditOptions(), enrolled, context_of(org), at=org.now)
     assert holds(bare, "dan", "")
     assert holds(bare, "pat", "")
 
 
 @pytest.mark.parametrize(
-    ("enrolled", "wishes", "keys"),
+    ("enrolled", "options", "keys"),
     [
         ([enrollment("carol/2", agent="carol/witness", voucher="carol")], {}, "carol/2 carol/witness"),
         ([SPARE], {}, "carol carol/spare carol/witness"),
@@ -132,21 +143,21 @@ def test_an_enrollment_adds_no_keys_for_a_person_listed_as_without_keys() -> Non
     ],
 )
 def test_valid_keys_are_replaced_only_if_their_owner_or_the_proposer_authorizes_it(
-    enrolled: list[Enrollment], wishes: dict[str, Any], keys: str
+    enrolled: list[Enrollment], options: dict[str, Any], keys: str
 ) -> None:
-    proposal = OrgFromPolicyFile().wish(*enrolled, **wishes)
+    proposal = draft_edit(org_from_file(), *enrolled, **options)
     assert holds(proposal, "carol", keys)
     assert (proposal.root is None, revoked(proposal)) == (keys == "carol carol/witness", set())
 
 
 def test_an_old_enrollment_does_not_bring_back_a_replaced_key() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(enrollment("carol/2", agent="carol/witness", voucher="carol"))
+    org = org_from_file()
+    apply_edit(org, enrollment("carol/2", agent="carol/witness", voucher="carol"))
     replayed = (
         enrollment("carol", agent="carol/witness", voucher="carol/2"),
         enrollment("carol/3", voucher="carol"),
     )
-    assert holds(org.wish(*replayed), "carol", "carol/2 carol/witness")
+    assert holds(draft_edit(org, *replayed), "carol", "carol/2 carol/witness")
 
 
 @pytest.mark.parametrize(
@@ -163,36 +174,40 @@ def test_an_old_enrollment_does_not_bring_back_a_replaced_key() -> None:
 def test_blocked_keys_are_revoked_and_cannot_authorize_new_keys(
     enrolled: list[Enrollment], keys: str
 ) -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.block("carol", "alice bob")
-    proposal = org.wish(*enrolled)
+    proposal = draft_edit(org, *enrolled)
     assert holds(proposal, "carol", keys)
     assert revoked(proposal) == key_ids("carol carol/witness")
-    check_change(proposal, org.memory, at=org.now)
-    org.adopt(org.signed(proposal))
+    check_change(proposal, context_of(org), at=org.now)
+    org.adopt(with_signatures(org, proposal))
 
 
 def test_an_administrator_whose_keys_were_revoked_returns_to_the_root_with_new_keys() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(revoke=names("carol"))
-    proposal = org.wish(enrollment("carol/thief", voucher="carol"), enrollment("carol/2"))
+    org = org_from_file()
+    apply_edit(org, revoke=names("carol"))
+    proposal = draft_edit(org, enrollment("carol/thief", voucher="carol"), enrollment("carol/2"))
     assert holds(proposal, "carol", "carol/2 carol/2/witness")
     assert proposal.root is not None
     assert key("carol/2") in proposal.root.keys
 
 
 def test_a_spare_key_and_the_laptop_keys_are_revoked_independently() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(SPARE)
+    org = org_from_file()
+    apply_edit(org, SPARE)
     laptop, spare = ({"revoke": frozenset({fingerprint(key(label))})} for label in ("carol", "carol/spare"))
-    assert holds(org.wish(enrollment("carol/2"), **laptop), "carol", "carol/2 carol/spare carol/2/witness")
-    assert holds(org.wish(enrollment("carol/spare"), **laptop), "carol", "carol/spare carol/spare/witness")
-    assert revoked(org.wish(**laptop)) == key_ids("carol carol/witness")
-    assert holds(org.wish(**spare), "carol", "carol carol/witness")
+    assert holds(
+        draft_edit(org, enrollment("carol/2"), **laptop), "carol", "carol/2 carol/spare carol/2/witness"
+    )
+    assert holds(
+        draft_edit(org, enrollment("carol/spare"), **laptop), "carol", "carol/spare carol/spare/witness"
+    )
+    assert revoked(draft_edit(org, **laptop)) == key_ids("carol carol/witness")
+    assert holds(draft_edit(org, **spare), "carol", "carol carol/witness")
 
 
 def test_the_revocation_cutoff_defaults_to_a_week_before_the_block_unless_since_is_given() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.block("carol", "dan")  # nobody seconds it
     org.release("1.0")
     first = org.state.witness_state.head
@@ -201,38 +216,42 @@ def test_the_revocation_cutoff_defaults_to_a_week_before_the_block_unless_since_
     org.block("carol", "alice bob")
     org.wait(30 * DAY)
 
-    def good_until(**wishes: Any) -> set[str]:
-        return {revoked_key.good_until for revoked_key in org.wish(**wishes).policy.revoked_keys}
+    def good_until(**options: Any) -> set[str]:
+        return {revoked_key.good_until for revoked_key in draft_edit(org, **options).policy.revoked_keys}
 
     assert good_until() == {first}
     assert good_until(since=org.now) == {org.state.witness_state.head}
-    org.grant()
+    apply_edit(org)
     assert good_until(revoke=names("carol"), since=org.now) == {first}, "it never covers more again"
     assert good_until(revoke=names("carol"), since=org.now - 99 * DAY) == {FIRST_HEAD}
 
 
 def test_an_expired_policy_is_renewed_only_on_request_or_to_revoke_a_key() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.wait(400 * DAY)
-    assert org.wish().policy.expires < org.now
-    assert org.wish(renew=True).policy.expires > org.now + 364 * DAY
-    assert org.wish(revoke=names("dan")).policy.expires > org.now
+    assert draft_edit(org).policy.expires < org.now
+    assert draft_edit(org, renew=True).policy.expires > org.now + 364 * DAY
+    assert draft_edit(org, revoke=names("dan")).policy.expires > org.now
 
 
 def test_revoking_by_name_revokes_all_of_a_signers_current_and_former_keys() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(enrollment("carol/2", agent="carol/witness", voucher="carol"))
-    org.grant(replace(SPARE, voucher=key("carol/2")))
+    org = org_from_file()
+    apply_edit(org, enrollment("carol/2", agent="carol/witness", voucher="carol"))
+    apply_edit(org, replace(SPARE, voucher=key("carol/2")))
     org.block("carol", "alice bob", keys=key_ids("carol/spare"))
-    assert revoked(org.wish()) == key_ids("carol carol/spare"), "with the earlier, retired key"
-    assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/2 carol/spare carol/witness")
+    assert revoked(draft_edit(org)) == key_ids("carol carol/spare"), "with the earlier, retired key"
+    assert revoked(draft_edit(org, revoke=names("carol"))) == key_ids(
+        "carol carol/2 carol/spare carol/witness"
+    )
 
 
 def test_an_unattended_edit_refuses_a_key_that_only_the_coordinator_vouches_for() -> None:
-    org, new, false = OrgFromPolicyFile(), enrollment("carol/2"), enrollment("carol/false")
+    org, new, false = org_from_file(), enrollment("carol/2"), enrollment("carol/false")
     read_out = frozenset({fingerprint(key("carol/2"))})
-    assert holds(org.wish(SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
+    assert holds(draft_edit(org, SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
     org.block("carol", "alice bob")
-    assert "Only the coordinator claims" in error_of(lambda: org.wish(false, is_unattended=True))
-    assert "does not list the key" in error_of(lambda: org.wish(false, confirmed=read_out))
-    assert holds(org.wish(new, is_unattended=True, confirmed=read_out), "carol", "carol/2 carol/2/witness")
+    assert "Only the coordinator claims" in error_of(lambda: draft_edit(org, false, is_unattended=True))
+    assert "does not list the key" in error_of(lambda: draft_edit(org, false, confirmed=read_out))
+    assert holds(
+        draft_edit(org, new, is_unattended=True, confirmed=read_out), "carol", "carol/2 carol/2/witness"
+    )

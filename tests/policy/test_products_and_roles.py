@@ -16,7 +16,13 @@ from quorumseal.policy.proposal_review import review_change
 from quorumseal.statements.policy_settings import require_settings
 from tests.harness.documents import START, names
 from tests.harness.keys import key, secret
-from tests.policy.harness import FILE, OrgFromPolicyFile, error_of
+from tests.policy.harness import (
+    FILE,
+    context_of,
+    draft_edit,
+    error_of,
+    org_from_file,
+)
 
 SAME_RULES = FILE.replace('products = ["gadget"]', 'products = ["widget", "gadget"]')
 
@@ -25,8 +31,8 @@ SAME_RULES = FILE.replace('products = ["gadget"]', 'products = ["widget", "gadge
 def test_a_new_product_gets_exactly_the_rules_of_the_product_that_it_is_based_on(
     file: str, like: str
 ) -> None:
-    org = OrgFromPolicyFile(file)
-    policy = org.wish(products={"gizmo": like}).policy
+    org = org_from_file(file)
+    policy = draft_edit(org, products={"gizmo": like}).policy
     for action in Action:
         assert policy.find_rule(action, "gizmo") == policy.find_rule(action, like or "widget")
     without = tuple(replace(rule, products=rule.products - {"gizmo"}) for rule in policy.rules)
@@ -42,25 +48,25 @@ def test_a_new_product_gets_exactly_the_rules_of_the_product_that_it_is_based_on
     ],
 )
 def test_the_rules_of_a_new_product_are_never_guessed(products: dict[str, str], message: str) -> None:
-    assert error_of(lambda: OrgFromPolicyFile().wish(products=products)) == message
+    assert error_of(lambda: draft_edit(org_from_file(), products=products)) == message
 
 
 def test_a_new_product_inherits_no_target_or_source_and_the_review_says_so() -> None:
     extras = '[sources]\nwidget = "github.com/acme/widget"\n[targets.pypi]\nproduct = "widget"\nfiles = ["a"]'
     for text, expected in (extras, ["gizmo has no target or required source repository"]), ("", []):
-        org = OrgFromPolicyFile(FILE + text)
-        proposal = org.wish(products={"gizmo": "widget"})
+        org = org_from_file(FILE + text)
+        proposal = draft_edit(org, products={"gizmo": "widget"})
         assert require_settings(proposal.policy) == require_settings(org.state.policy)
-        effects = notice_texts(review_change(proposal, org.memory, at=org.now).consequences)
+        effects = notice_texts(review_change(proposal, context_of(org), at=org.now).consequences)
         assert re.findall("gizmo[^.]*", " ".join(effects)) == expected
 
 
 def test_an_unused_role_gets_a_warning_whose_option_removes_it() -> None:
-    org, add = OrgFromPolicyFile(), {"dan": names("legal")}
-    [warning] = notice_texts(find_unused_roles(org.state.root, org.wish(add=add).policy))
+    org, add = org_from_file(), {"dan": names("legal")}
+    [warning] = notice_texts(find_unused_roles(org.state.root, draft_edit(org, add=add).policy))
     assert "legal role of dan" in warning
     assert "--require legal" in warning
-    policy = org.wish(add=add, required_roles=names("legal security")).policy
+    policy = draft_edit(org, add=add, required_roles=names("legal security")).policy
     assert not [*find_unused_roles(org.state.root, policy)]
     release, *others = policy.rules
     assert [required.role for required in release.quorum] == ["engineering", "security", "legal"]
@@ -68,15 +74,15 @@ def test_an_unused_role_gets_a_warning_whose_option_removes_it() -> None:
 
 
 def test_a_misspelled_role_gets_a_suggestion() -> None:
-    org = OrgFromPolicyFile()
-    policy = org.wish(add={"rita": names("secuirty")}).policy
+    org = org_from_file()
+    policy = draft_edit(org, add={"rita": names("secuirty")}).policy
     assert "Did you mean security?" in notice_texts(find_unused_roles(org.state.root, policy))[0]
 
 
 def test_a_policy_with_many_roles_cannot_stall_the_search_for_misspellings(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    org, compared = OrgFromPolicyFile(), list[str]()
+    org, compared = org_from_file(), list[str]()
     used, unused = (frozenset(f"{kind}{number}" for number in range(500)) for kind in ("used", "unused"))
     (first, *signers), (release, *rules) = org.state.policy.signers, org.state.policy.rules
     policy = replace(

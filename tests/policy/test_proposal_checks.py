@@ -19,16 +19,27 @@ from quorumseal.policy.proposal_checks import (
 )
 from quorumseal.rules.proposals import Proposal
 from tests.harness.documents import DAY, START, names, revoked_keys
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
 from tests.kernel.results import answer
-from tests.policy.harness import OrgFromPolicyFile, enrollment, error_of, first_proposal, with_policy
+from tests.policy.harness import (
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    first_proposal,
+    org_from_file,
+    with_policy,
+    with_signatures,
+)
 
 FIRST = first_proposal()
 KEYS = keyring_of(FIRST.policy)
 OWN = (key("alice"), key("alice/witness"))
 
 
-def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
+def log_change(org: InMemoryOrg, origin: str = "acme/1") -> Proposal:
     return draft_log_change(org.state, org.store, origin=origin, log_key=key("log/2"), at=org.now)
 
 
@@ -86,16 +97,16 @@ def test_a_first_policy_must_name_the_right_organization_and_expire_within_two_y
 
 
 def test_a_proposal_cannot_undo_a_key_revocation_or_move_its_cutoff_later() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release()
-    org.grant(revoke=names("dan"))
-    honest, head = org.wish(), org.state.witness_state.head
+    apply_edit(org, revoke=names("dan"))
+    honest, head = draft_edit(org), org.state.witness_state.head
     first, second = honest.policy.revoked_keys
     assert first.good_until == FIRST_HEAD != head
 
     def error(*revoked: object) -> str:
         return error_of(
-            lambda: check_change(with_policy(honest, revoked_keys=revoked), org.memory, at=org.now)
+            lambda: check_change(with_policy(honest, revoked_keys=revoked), context_of(org), at=org.now)
         )
 
     assert "revoked key valid again" in error(first)
@@ -104,8 +115,8 @@ def test_a_proposal_cannot_undo_a_key_revocation_or_move_its_cutoff_later() -> N
 
 
 def test_a_proposal_with_unknown_history_or_unknown_settings_is_refused() -> None:
-    org = OrgFromPolicyFile()
-    honest, other = org.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
+    org = org_from_file()
+    honest, other = draft_edit(org), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
     hostile: list[tuple[dict[str, Any], str]] = [
         ({"seen": other}, "proposal.seen"),
         ({"history": ()}, "proposal.stale"),
@@ -114,26 +125,26 @@ def test_a_proposal_with_unknown_history_or_unknown_settings_is_refused() -> Non
         ({"notes": replace(org.settings, demo=True).to_json()}, "proposal.unsafe"),
     ]
     for changes, code in hostile:
-        assert answer(check_change, with_policy(honest, **changes), org.memory, at=org.now) == code
+        assert answer(check_change, with_policy(honest, **changes), context_of(org), at=org.now) == code
 
 
 def test_a_new_log_must_inherit_exactly_the_outcomes_in_the_signers_replica() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release()
-    org.grant(renew=True)
+    apply_edit(org, renew=True)
     honest = log_change(org, "acme/2")
-    check_change(honest, org.memory, at=org.now)
+    check_change(honest, context_of(org), at=org.now)
     for inherited in ((), (*honest.inherited, Outcome(commit=FIRST_HEAD))):
         hostile = replace(with_policy(honest, seen=heads_of(inherited)[-1]), inherited=inherited)
-        assert "exactly the releases" in error_of(partial(check_change, hostile, org.memory, at=org.now))
+        assert "exactly the releases" in error_of(partial(check_change, hostile, context_of(org), at=org.now))
 
 
 def test_a_new_log_whose_history_has_an_unknown_policy_is_refused() -> None:
     """Witnesses follow such a log (W5), and verifiers would accept a release under that policy."""
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     honest = log_change(org, "acme/2")
     hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
-    assert answer(check_change, hostile, org.memory, at=org.now) == "proposal.unsafe"
+    assert answer(check_change, hostile, context_of(org), at=org.now) == "proposal.unsafe"
 
 
 @pytest.mark.parametrize("days", [0, 400])
@@ -141,35 +152,37 @@ def test_a_new_log_whose_history_has_an_unknown_policy_is_refused() -> None:
 def test_the_coordinator_can_propose_a_new_log_or_log_key_even_after_the_policy_expires(
     origin: str, days: int
 ) -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.wait(days * DAY)
     proposal = log_change(org, origin)
-    check_sponsored(proposal, org.memory, at=org.now + DAY)
-    org.adopt(org.signed(proposal))
+    check_sponsored(proposal, context_of(org), at=org.now + DAY)
+    org.adopt(with_signatures(org, proposal))
 
 
 def test_a_policy_proposal_is_refused_unless_a_current_administrator_signed_all_of_it() -> None:
-    org = OrgFromPolicyFile()
-    added = org.wish(enrollment("eve"), add={"eve": names("security")})
-    new_root = org.signed(org.wish(enrollment("carol/2"), add={"carol": names("")}), "alice")
-    for sponsored in (org.signed(added, "alice"), new_root):
-        check_sponsored(sponsored, org.memory, at=org.now)
+    org = org_from_file()
+    added = draft_edit(org, enrollment("eve"), add={"eve": names("security")})
+    new_root = with_signatures(org, draft_edit(org, enrollment("carol/2"), add={"carol": names("")}), "alice")
+    for sponsored in (with_signatures(org, added, "alice"), new_root):
+        check_sponsored(sponsored, context_of(org), at=org.now)
     hostile = [
         added,
         with_policy(log_change(org), expires=org.now + 700 * DAY),
         replace(new_root, policy_signatures=()),  # another policy beside a root that alice has signed
-        org.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
+        with_signatures(org, replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
     ]
     for proposal in hostile:
         assert "No policy administrator" in error_of(
-            partial(check_sponsored, proposal, org.memory, at=org.now)
+            partial(check_sponsored, proposal, context_of(org), at=org.now)
         )
 
 
 def test_a_signer_who_knows_of_an_earlier_theft_refuses_a_later_revocation_cutoff() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release()
     org.wait(DAY)
-    proposal = org.wish(revoke=names("carol"), since=org.now)
-    check_since(proposal, org.memory, org.now)
-    assert "existed before 4 Jan 2027, 09:00" in error_of(lambda: check_since(proposal, org.memory, START))
+    proposal = draft_edit(org, revoke=names("carol"), since=org.now)
+    check_since(proposal, context_of(org), org.now)
+    assert "existed before 4 Jan 2027, 09:00" in error_of(
+        lambda: check_since(proposal, context_of(org), START)
+    )

@@ -18,16 +18,27 @@ from quorumseal.policy.proposal_checks import check_sponsored
 from quorumseal.policy.proposal_review import ProposalReview, missing_signatures, review_change
 from quorumseal.rules.proposals import Proposal
 from tests.harness.documents import DAY, names, revoked_keys
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key
-from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of, with_policy
+from tests.policy.harness import (
+    FILE,
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    org_from_file,
+    with_policy,
+    with_signatures,
+)
 
 
-def review(org: OrgFromPolicyFile, proposal: Proposal) -> ProposalReview:
-    return review_change(proposal, org.memory, at=org.now)
+def review(org: InMemoryOrg, proposal: Proposal) -> ProposalReview:
+    return review_change(proposal, context_of(org), at=org.now)
 
 
 def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_key() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     org.wait(DAY)
     theft = org.now
@@ -35,7 +46,7 @@ def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_
     org.release("1.2", by="alice dan")
     org.release("1.3", by="alice dan", witness="carol")
     org.block("carol", "alice bob")
-    said = review(org, org.signed(org.wish(enrollment("carol/2"), since=theft), "bob"))
+    said = review(org, with_signatures(org, draft_edit(org, enrollment("carol/2"), since=theft), "bob"))
     assert (said.invalidated, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
     assert notice_texts(said.consequences) == [
         (
@@ -53,8 +64,8 @@ def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_
             "fingerprints."
         )
     ]
-    org.grant(since=theft)
-    said = review(org, org.wish(revoke=names("carol"), since=theft - 2 * DAY))
+    apply_edit(org, since=theft)
+    said = review(org, draft_edit(org, revoke=names("carol"), since=theft - 2 * DAY))
     assert (said.invalidated, notice_texts(said.consequences)) == (
         ("widget@1.0",),
         ["Every signature by the revoked keys of carol becomes invalid."],
@@ -62,9 +73,9 @@ def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_
 
 
 def test_the_review_warns_about_unrevoked_blocked_keys_and_relisted_keys() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(remove=names("dan"))
-    returning = org.wish(enrollment("dan", agent="dan/2"), add={"dan": names("security")})
+    org = org_from_file()
+    apply_edit(org, remove=names("dan"))
+    returning = draft_edit(org, enrollment("dan", agent="dan/2"), add={"dan": names("security")})
     org.block("rita", "alice bob")
     assert notice_texts(review(org, returning).warnings) == [
         "This change does not revoke the blocked keys of rita, so your users will continue to trust them.",
@@ -73,24 +84,24 @@ def test_the_review_warns_about_unrevoked_blocked_keys_and_relisted_keys() -> No
 
 
 def test_the_review_shows_only_the_warnings_that_the_change_introduces() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     assert "Too few approvers have keys to approve a release of gadget or widget." in notice_texts(
-        review(org, org.wish(revoke=names("carol dan"))).warnings
+        review(org, draft_edit(org, revoke=names("carol dan"))).warnings
     )
-    org.grant(revoke=names("carol dan"))
+    apply_edit(org, revoke=names("carol dan"))
     assert (
         review(
             org,
-            with_policy(org.wish(), revoked_keys=org.state.policy.revoked_keys + revoked_keys("x")),
+            with_policy(draft_edit(org), revoked_keys=org.state.policy.revoked_keys + revoked_keys("x")),
         ).warnings
         == ()
     )
 
 
 def test_the_review_explains_the_effect_on_open_requests_and_on_the_log() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.submit_request()
-    assert notice_texts(review(org, org.wish(renew=True)).consequences) == [
+    assert notice_texts(review(org, draft_edit(org, renew=True)).consequences) == [
         "The new policy interrupts these open requests: widget@1.0.",
     ]
     said = review(
@@ -126,16 +137,18 @@ def test_the_review_explains_the_effect_on_open_requests_and_on_the_log() -> Non
 def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
     members: str, by: str, awaited: str
 ) -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     config = read_policy_config(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
-    proposal = org.signed(draft_change(config, PolicyEditOptions(), [], org.memory, at=org.now), by)
+    proposal = with_signatures(
+        org, draft_change(config, PolicyEditOptions(), [], context_of(org), at=org.now), by
+    )
     assert awaited_text(missing_signatures(proposal, org.state)) == awaited
 
 
 def test_a_blocked_administrator_is_not_listed_as_a_missing_signer() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.block("carol", "alice bob")
-    proposal = org.signed(org.wish(enrollment("carol/2")), "alice")
+    proposal = with_signatures(org, draft_edit(org, enrollment("carol/2")), "alice")
     assert awaited_text(missing_signatures(proposal, org.state)) == "bob"
 
 
@@ -146,28 +159,30 @@ def test_the_verification_code_encodes_the_whole_digest() -> None:
 
 
 def test_a_signature_by_a_key_that_the_proposal_itself_adds_is_not_attributed_to_anyone() -> None:
-    org = OrgFromPolicyFile()
-    forged = org.signed(org.wish(enrollment("bob/false", voucher="bob")), "alice bob/false")
+    org = org_from_file()
+    forged = with_signatures(org, draft_edit(org, enrollment("bob/false", voucher="bob")), "alice bob/false")
     assert review(org, forged).signed_by == ("alice",)
     own = tuple(signature for signature in forged.policy_signatures if signature.keyid == key("bob/false").id)
     unnamed = replace(forged, policy_signatures=own)
-    assert "No policy administrator" in error_of(lambda: check_sponsored(unnamed, org.memory, at=org.now))
-    assert review(org, org.signed(forged, "bob")).signed_by == ("alice", "bob")
+    assert "No policy administrator" in error_of(
+        lambda: check_sponsored(unnamed, context_of(org), at=org.now)
+    )
+    assert review(org, with_signatures(org, forged, "bob")).signed_by == ("alice", "bob")
 
 
 def test_revoking_a_removed_key_shows_its_former_owner_and_fingerprint() -> None:
-    org, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
-    org.grant(remove=names("dan"))
-    changes = review(org, org.wish(revoke=names("dan"))).differences
+    org, named = org_from_file(), f"{fingerprint(key('dan'))} of dan"
+    apply_edit(org, remove=names("dan"))
+    changes = review(org, draft_edit(org, revoke=names("dan"))).differences
     assert f"Revoke the key {named}." in map(change_text, changes)
-    org.grant(revoke=names("dan"))
-    assert ("revoked", named) in list_keys(org.state.root, org.state.policy, set(), org.memory.owners)
+    apply_edit(org, revoke=names("dan"))
+    assert ("revoked", named) in list_keys(org.state.root, org.state.policy, set(), context_of(org).owners)
 
 
 def test_a_logs_verification_code_includes_its_size_and_differs_between_histories() -> None:
-    one, other = OrgFromPolicyFile(), OrgFromPolicyFile()
-    one.grant(renew=True)
-    other.grant(renew_root=True)
+    one, other = org_from_file(), org_from_file()
+    apply_edit(one, renew=True)
+    apply_edit(other, renew_root=True)
     sizes, codes = zip(
         *(format_log_verification_code(file.state).split(": ") for file in (one, other)), strict=True
     )

@@ -15,7 +15,7 @@ from quorumseal.policy.satisfiability import check_policy_config
 from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.keys import key, secret
-from tests.policy.harness import OrgFromPolicyFile, error_of
+from tests.policy.harness import draft_edit, error_of, org_from_file
 
 PLAN = write_policy_config(policy_config_of(ROOT, POLICY))
 
@@ -68,9 +68,9 @@ def test_moving_a_key_to_another_product_is_shown_as_weakening() -> None:
 
 
 def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.change(release_keys=listing())
-    policy = org.wish(revoke=names(fingerprint(key("release")))).policy
+    policy = draft_edit(org, revoke=names(fingerprint(key("release")))).policy
     assert (policy.release_keys, [revoked_key.id for revoked_key in policy.revoked_keys]) == (
         (),
         [key("release").id],

@@ -12,7 +12,13 @@ from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
 from tests.harness.documents import names
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.policy.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
+from tests.policy.harness import (
+    FILE,
+    apply_edit,
+    error_of,
+    first_proposal,
+    org_from_file,
+)
 
 WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["publishers"]')
 WITH = f"""{WITHOUT}
@@ -78,9 +84,9 @@ def test_a_change_to_any_target_field_is_displayed_and_marked_as_weakening(was: 
 
 
 def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentials() -> None:
-    org = OrgFromPolicyFile(WITH + "manual = true\nbreak_glass = true\n")
+    org = org_from_file(WITH + "manual = true\nbreak_glass = true\n")
     before = org.state
-    org.grant(remove=names("ci"))
+    apply_edit(org, remove=names("ci"))
     assert [
         (target.location, target.publisher, target.break_glass) for target in org.settings.targets or ()
     ] == [("pypi:widget", None, True)]

@@ -21,9 +21,18 @@ from quorumseal.policy.report_types import PolicyError
 from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.statements.policy_settings import unblocks_of
 from tests.harness.documents import DAY, HOUR, names, rejection
-from tests.harness.in_memory_org import ROLES
+from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.keys import key, key_ids
-from tests.policy.harness import FILE, OrgFromPolicyFile, enrollment, error_of
+from tests.policy.harness import (
+    FILE,
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    org_from_file,
+    with_signatures,
+)
 
 ROTATION = enrollment("carol/2", agent="carol/witness", voucher="carol")
 SPARE = enrollment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
@@ -33,66 +42,66 @@ def fingerprints(labels: str) -> frozenset[str]:
     return frozenset(fingerprint(key(label)) for label in labels.split())
 
 
-def good_until(org: OrgFromPolicyFile, **wishes: Any) -> dict[str, str]:
-    return {revoked.id: revoked.good_until for revoked in org.wish(**wishes).policy.revoked_keys}
+def good_until(org: InMemoryOrg, **options: Any) -> dict[str, str]:
+    return {revoked.id: revoked.good_until for revoked in draft_edit(org, **options).policy.revoked_keys}
 
 
-def review(org: OrgFromPolicyFile, since: datetime, **wishes: Any) -> ProposalReview:
-    return review_change(org.wish(since=since, **wishes), org.memory, since=since, at=org.now)
+def review(org: InMemoryOrg, since: datetime, **options: Any) -> ProposalReview:
+    return review_change(draft_edit(org, since=since, **options), context_of(org), since=since, at=org.now)
 
 
 def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     head, theft = org.state.witness_state.head, org.now + HOUR
     org.wait(DAY)
     org.release("1.1")
-    org.grant(ROTATION)
+    apply_edit(org, ROTATION)
     org.block("carol", "alice bob")
     assert good_until(org, since=theft) == dict.fromkeys(key_ids("carol carol/2 carol/witness"), head)
     assert review(org, theft).invalidated == ("widget@1.1",)
 
 
 def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_laptop() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(enrollment("carol/2"), revoke=names("carol"))
-    org.grant(enrollment("carol/3", agent="carol/2/witness", voucher="carol/2"))
+    org = org_from_file()
+    apply_edit(org, enrollment("carol/2"), revoke=names("carol"))
+    apply_edit(org, enrollment("carol/3", agent="carol/2/witness", voucher="carol/2"))
     assert good_until(org, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
 
 
 def test_correcting_the_theft_time_also_applies_to_earlier_keys_revoked_with_the_stolen_key() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     theft = org.now + HOUR
     org.wait(DAY)
     org.release("1.1")
-    org.grant(ROTATION)
+    apply_edit(org, ROTATION)
     org.wait(DAY)
-    org.grant(revoke=fingerprints("carol/2"), since=org.now)
+    apply_edit(org, revoke=fingerprints("carol/2"), since=org.now)
     assert review(org, theft, revoke=fingerprints("carol/2")).invalidated == ("widget@1.1",)
 
 
 @pytest.mark.parametrize("reporter", ["carol", "carol/spare"], ids=["the owner", "the thief"])
 def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_theft(reporter: str) -> None:
     """The log cannot tell which of Carol's two keys the thief has, so the draft must not guess."""
-    org = OrgFromPolicyFile()
-    org.grant(SPARE)
+    org = org_from_file()
+    apply_edit(org, SPARE)
     reported = "carol/spare" if reporter == "carol" else "carol"
     org.block("carol", f"{reporter} dan", keys=key_ids(reported))
     org.block("carol", "alice bob")
-    assert "by name" in error_of(lambda: org.wish(unblock=names("carol")))
+    assert "by name" in error_of(lambda: draft_edit(org, unblock=names("carol")))
 
-    policy = org.wish(unblock=fingerprints("carol carol/witness")).policy
+    policy = draft_edit(org, unblock=fingerprints("carol carol/witness")).policy
     assert unblocks_of(policy) == key_ids("carol carol/witness")
     assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare")
 
 
 def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     first_head = org.state.witness_state.head
     org.wait(DAY)
-    org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
+    apply_edit(org, enrollment("carol/2"), revoke=names("carol"), since=org.now)
     org.release("1.1", by="alice carol/2")
     org.wait(DAY)
     org.block("carol", "alice bob")
@@ -104,34 +113,34 @@ def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
 
 
 def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     theft = org.now + HOUR
     org.wait(DAY)
     org.release("1.1")
     org.wait(HOUR)
-    org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
+    apply_edit(org, enrollment("carol/2"), revoke=names("carol"), since=org.now)
     org.block("carol", "alice bob")
     assert review(org, theft).invalidated == ("widget@1.1",)
 
 
 def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     theft = org.now + HOUR
     org.wait(DAY)
-    org.grant(SPARE)
+    apply_edit(org, SPARE)
     org.release("1.1", by="alice carol/spare")
     org.wait(HOUR)
-    org.grant(revoke=fingerprints("carol/spare"), since=org.now)
+    apply_edit(org, revoke=fingerprints("carol/spare"), since=org.now)
     org.block("carol", "alice bob")
     assert review(org, theft).invalidated == ("widget@1.1",)
 
 
 def test_a_stolen_passkey_revokes_only_itself() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(ROTATION)
-    org.grant(enrollment("carol/phone", agent_key=None), add={"carol": names("")})
+    org = org_from_file()
+    apply_edit(org, ROTATION)
+    apply_edit(org, enrollment("carol/phone", agent_key=None), add={"carol": names("")})
     assert good_until(org, revoke=fingerprints("carol/phone")).keys() == key_ids("carol/phone")
 
 
@@ -139,9 +148,9 @@ def test_a_stolen_passkey_revokes_only_itself() -> None:
 def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
     is_added_after_last_good_release: bool,
 ) -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
-    org.grant(SPARE)
+    apply_edit(org, SPARE)
     if not is_added_after_last_good_release:
         org.release("1.1")
     org.wait(DAY)
@@ -154,7 +163,7 @@ def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
 
 
 def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     asked = org.submit_request()
     org.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
     org.approve(asked)
@@ -165,7 +174,7 @@ def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
 
 @pytest.mark.parametrize("backdating_witness", ["", "carol"])
 def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     head, theft = org.state.witness_state.head, org.now + HOUR
     org.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
@@ -183,42 +192,42 @@ def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: 
 def test_dating_a_release_before_a_theft_needs_a_witness_threshold_without_the_victim(
     witnesses: str, is_kept: bool
 ) -> None:
-    org = OrgFromPolicyFile(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
+    org = org_from_file(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
     org.release(witness=witnesses)
     org.wait(DAY)
-    head = org.memory.head_before(org.now, key_ids("carol carol/witness"))
+    head = context_of(org).head_before(org.now, key_ids("carol carol/witness"))
     assert head == (org.state.witness_state.head if is_kept else FIRST_HEAD)
 
 
 def test_a_revoked_witness_cannot_prove_that_a_release_preceded_a_theft() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release(witness="dan")
     org.wait(DAY)
-    assert org.memory.head_before(org.now, key_ids("carol")) == org.state.witness_state.head
-    org.grant(revoke=names("dan"))
-    assert org.memory.head_before(org.now, key_ids("carol")) == FIRST_HEAD
+    assert context_of(org).head_before(org.now, key_ids("carol")) == org.state.witness_state.head
+    apply_edit(org, revoke=names("dan"))
+    assert context_of(org).head_before(org.now, key_ids("carol")) == FIRST_HEAD
 
 
 def test_a_cosignature_in_the_same_second_as_the_theft_does_not_count_as_earlier() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release()
-    assert org.memory.head_before(org.now.replace(microsecond=999_999), set()) == FIRST_HEAD
+    assert context_of(org).head_before(org.now.replace(microsecond=999_999), set()) == FIRST_HEAD
 
 
 def test_cosignatures_from_both_an_old_and_a_new_log_determine_the_revocation_cutoff() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release("1.0")
     first, between = org.state.witness_state.head, org.now + HOUR
     org.wait(DAY)
     new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
-    org.adopt(org.signed(new_log))
+    org.adopt(with_signatures(org, new_log))
     org.release("1.1")
-    heads = [org.memory.head_before(theft, set()) for theft in (between, org.now + HOUR)]
+    heads = [context_of(org).head_before(theft, set()) for theft in (between, org.now + HOUR)]
     assert heads == [first, org.state.witness_state.head]
 
 
 def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release(witness="carol")
     size = org.state.size
     org.wait(DAY)
@@ -232,13 +241,13 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
     )
     assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {org.state.witness_state.head}
     check_since(proposal, online, org.now)
-    assert "cannot confirm" in error_of(lambda: check_since(proposal, org.memory, org.now))
+    assert "cannot confirm" in error_of(lambda: check_since(proposal, context_of(org), org.now))
 
 
 def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    org, opened = OrgFromPolicyFile(), list[object]()
+    org, opened = org_from_file(), list[object]()
     for version in "123":
         org.release(version)
     theft = org.now + HOUR
@@ -250,7 +259,7 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
         return open_cosignature(*arguments)
 
     monkeypatch.setattr("quorumseal.policy.key_and_release_history.open_cosignature", count_and_open)
-    policy_context = org.memory
+    policy_context = context_of(org)
     assert (
         policy_context.head_before(theft, set())
         == policy_context.head_before(theft, key_ids("dan"))
@@ -260,40 +269,40 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
 
 
 def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.block("carol", "dan rita")
-    proposal = org.wish(unblock=names("carol"))
-    check_change(proposal, org.memory, at=org.now)
-    said = review_change(org.signed(proposal, "carol"), org.memory, at=org.now)
+    proposal = draft_edit(org, unblock=names("carol"))
+    check_change(proposal, context_of(org), at=org.now)
+    said = review_change(with_signatures(org, proposal, "carol"), context_of(org), at=org.now)
     assert {(change_text(change), change.weakens) for change in said.differences} == {
         (f"Unblock a key of carol: {text}", True) for text in fingerprints("carol carol/witness")
     }
     assert notice_texts(said.warnings) == [
         "The key that signed this proposal for carol is blocked. Call carol to confirm that they signed it.",
     ]
-    org.adopt(org.signed(proposal))
+    org.adopt(with_signatures(org, proposal))
     assert (org.state.blocked, org.state.policy.revoked_keys) == (frozenset(), ())
     new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
-    assert not any(unblocks_of(later.policy) for later in (org.wish(), new_log))
-    assert "unblocks" not in (org.wish().policy.notes or {})
+    assert not any(unblocks_of(later.policy) for later in (draft_edit(org), new_log))
+    assert "unblocks" not in (draft_edit(org).policy.notes or {})
 
 
 def test_only_blocked_keys_are_unblocked_and_a_revocation_takes_precedence() -> None:
-    org = OrgFromPolicyFile()
-    org.grant(SPARE)
-    assert "no such key is blocked" in error_of(lambda: org.wish(unblock=names("carol")))
+    org = org_from_file()
+    apply_edit(org, SPARE)
+    assert "no such key is blocked" in error_of(lambda: draft_edit(org, unblock=names("carol")))
     org.block("carol", "dan rita")
-    policy = org.wish(unblock=names("carol"), revoke=fingerprints("carol")).policy
+    policy = draft_edit(org, unblock=names("carol"), revoke=fingerprints("carol")).policy
     assert unblocks_of(policy) == key_ids("carol/spare")
     assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol carol/witness")
 
 
 def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     org.release(witness="")
     new_key = draft_log_change(org.state, org.store, origin="acme/1", log_key=key("log/2"), at=org.now)
-    assert review_change(org.wish(), org.memory, at=org.now).warnings == ()
-    assert notice_texts(review_change(new_key, org.memory, at=org.now).warnings) == [
+    assert review_change(draft_edit(org), context_of(org), at=org.now).warnings == ()
+    assert notice_texts(review_change(new_key, context_of(org), at=org.now).warnings) == [
         (
             "These releases are still waiting for a witness, and cannot get a bundle after this change: "
             "widget@1.0."
@@ -302,9 +311,9 @@ def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() 
 
 
 def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() -> None:
-    org = OrgFromPolicyFile()
+    org = org_from_file()
     for member in "alice", "bob", "carol":
         org.block(member, "dan rita")
     with pytest.raises(PolicyError) as refused:
-        org.wish()
+        draft_edit(org)
     assert "policy edit --unblock NAME" in explain_policy_error(refused.value).next_step

@@ -3,10 +3,11 @@ import pytest
 
 from quorumseal.record.audit_exceptions import ExceptionKind, exception_kinds
 from tests.harness.documents import subject
-from tests.harness.org_with_findings import SCRIPT, OrgWithFindings
+from tests.harness.findings import SCRIPT, org_with_findings
+from tests.harness.in_memory_org import InMemoryOrg
 
 
-def kinds_of_last_request(org: OrgWithFindings) -> list[ExceptionKind]:
+def kinds_of_last_request(org: InMemoryOrg) -> list[ExceptionKind]:
     record = org.record()
     return exception_kinds(record, record.requests[-1])
 
@@ -23,20 +24,20 @@ def kinds_of_last_request(org: OrgWithFindings) -> list[ExceptionKind]:
 def test_every_approved_action_but_a_regular_release_is_an_exception(
     actions: list[str], expected: list[ExceptionKind]
 ) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     for action in actions:
         org.release(action=action)
     assert kinds_of_last_request(org) == expected
 
 
 def test_break_glass_request_that_is_still_open_is_not_an_exception() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.submit_request(action="break-glass")
     assert kinds_of_last_request(org) == []
 
 
 def test_release_that_was_approved_with_a_warning_is_an_exception() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.approve(org.submit_request(), notes=org.decision_notes(SCRIPT))
     assert kinds_of_last_request(org) == [ExceptionKind.ACCEPTED_WARNINGS]
 
@@ -47,7 +48,7 @@ def test_release_that_was_approved_with_a_warning_is_an_exception() -> None:
 def test_release_after_a_rejection_is_an_exception_only_if_it_has_a_rejected_file(
     content: bytes, expected: list[ExceptionKind]
 ) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.reject(org.submit_request(artifacts=(subject(content=b"rejected"),)), "carol")
     org.approve(org.submit_request("bob", artifacts=(subject(content=content),)))
     assert kinds_of_last_request(org) == expected

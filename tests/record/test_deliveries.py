@@ -3,12 +3,12 @@
 
 from quorumseal.record.release_record import NextStep, PendingAction
 from quorumseal.rules.delivery import DeliveryState
-from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import publish, report, with_targets
 
 
 def test_a_record_has_deliveries_only_after_the_approval() -> None:
-    org = OrgWithFindings(**with_targets(location="pypi:widget"))
+    org = org_with_findings(**with_targets(location="pypi:widget"))
     request = org.submit_request()
     assert org.record().deliveries == ()
     org.approve(request)
@@ -25,7 +25,7 @@ def test_a_record_has_deliveries_only_after_the_approval() -> None:
 
 
 def test_the_people_in_the_quorum_are_asked_to_publish_until_one_of_them_does() -> None:
-    org = OrgWithFindings(**with_targets(manual=True))
+    org = org_with_findings(**with_targets(manual=True))
     request = org.release()
     assert org.record().next_steps == (
         NextStep(signers=("alice", "bob", "carol", "dan"), action=PendingAction.PUBLISH),
@@ -35,7 +35,7 @@ def test_the_people_in_the_quorum_are_asked_to_publish_until_one_of_them_does() 
 
 
 def test_the_timeline_has_go_aheads_and_results_but_not_the_start_of_each_attempt() -> None:
-    org = OrgWithFindings(**with_targets())
+    org = org_with_findings(**with_targets())
     request = org.release()
     before = len(org.record().timeline)
     report(org, request, "started failed started refused")

@@ -6,7 +6,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.record.finding_types import Finding, Findings, arrange_findings, read_findings, write_findings
 from quorumseal.record.severity import Severity
-from tests.harness.org_with_findings import BUILT, SCRIPT
+from tests.harness.findings import BUILT, SCRIPT
 from tests.kernel.results import MALFORMED, answer
 
 

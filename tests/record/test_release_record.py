@@ -16,10 +16,10 @@ from quorumseal.record.severity import Severity
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes, Evidence, Extension, Reminder, Report
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
-from tests.harness.in_memory_org import POLICY, ROLES, witnessed_log
+from tests.harness.findings import BUILT, SCRIPT, org_with_findings
+from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, owner
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
 
 PEOPLE = "alice bob carol dan rita"
 
@@ -28,31 +28,31 @@ def steps(record: ReleaseRecord) -> str:
     return "; ".join(f"{step.action} {' '.join(step.signers)}" for step in record.next_steps)
 
 
-def steal_from_dan(org: OrgWithFindings) -> None:
+def steal_from_dan(org: InMemoryOrg) -> None:
     org.release(by="alice dan")
     others = tuple(signer for signer in POLICY.signers if signer.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
 
 
-def forget(org: OrgWithFindings) -> None:
+def forget(org: InMemoryOrg) -> None:
     """Start a new log that inherits nothing."""
     org.change()
     org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
 
 
-def then(*acts: Callable[[OrgWithFindings], object]) -> Callable[[OrgWithFindings], object]:
+def then(*acts: Callable[[InMemoryOrg], object]) -> Callable[[InMemoryOrg], object]:
     return lambda org: [act(org) for act in acts]
 
 
-def released(action: str = "release", **changes: Any) -> Callable[[OrgWithFindings], object]:
+def released(action: str = "release", **changes: Any) -> Callable[[InMemoryOrg], object]:
     return lambda org: org.release("1.0", action, **changes)
 
 
-def asked(action: str = "release") -> Callable[[OrgWithFindings], object]:
+def asked(action: str = "release") -> Callable[[InMemoryOrg], object]:
     return lambda org: org.submit_request("rita", action)
 
 
-def later(days: int) -> Callable[[OrgWithFindings], object]:
+def later(days: int) -> Callable[[InMemoryOrg], object]:
     return lambda org: org.wait(days * DAY)
 
 
@@ -123,16 +123,16 @@ STORIES = [
 @pytest.mark.slow
 @pytest.mark.parametrize(("title", "story", "state", "next_steps"), STORIES, ids=[row[0] for row in STORIES])
 def test_a_record_has_the_expected_state_and_next_steps_in_each_scenario(
-    title: str, story: Callable[[OrgWithFindings], object], state: str, next_steps: str
+    title: str, story: Callable[[InMemoryOrg], object], state: str, next_steps: str
 ) -> None:
-    story(org := OrgWithFindings())
+    story(org := org_with_findings())
     record = org.record()
     assert (record.verdict.state, steps(record)) == (state, next_steps), title
     assert json.dumps(plain(record))
 
 
 def test_a_record_infers_a_timeout_from_the_clock_but_never_a_break_glass_approval() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.submit_request()
     org.approve(org.submit_request("rita", "break-glass", "2.0"))
     org.now += HOUR
@@ -142,7 +142,7 @@ def test_a_record_infers_a_timeout_from_the_clock_but_never_a_break_glass_approv
 
 
 def test_ended_by_names_only_the_signers_whose_rejections_ended_the_request() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.reject(org.reject(org.submit_request(), "alice"), "carol")
     org.reject(org.reject(org.submit_request(), "alice"), "bob")
     org.reject(org.submit_request(), "rita")
@@ -156,7 +156,7 @@ def test_ended_by_names_only_the_signers_whose_rejections_ended_the_request() ->
 
 
 def test_a_request_record_lists_its_requester_files_evidence_and_approvals_by_role() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     evidence = Evidence(name="tests.xml", attachment=org.attach("<tests/>"))
     request = org.submit_request(
         "ci", on_behalf_of="rita", notes=org.request_notes("Faster", evidence=(evidence,))
@@ -179,7 +179,7 @@ def test_a_request_record_lists_its_requester_files_evidence_and_approvals_by_ro
 
 
 def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     urgent = org.release(action="break-glass")
     ratification = org.submit_request()
     org.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
@@ -215,7 +215,7 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
 
 
 def test_findings_of_approvers_are_merged_and_proved_ones_are_downgraded_to_claims() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(BUILT))
     org.approve(request, "carol", notes=org.decision_notes(BUILT, SCRIPT))
     assert [
@@ -227,7 +227,7 @@ def test_findings_of_approvers_are_merged_and_proved_ones_are_downgraded_to_clai
 
 
 def test_findings_carry_over_to_a_new_request_only_if_it_has_the_same_files() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.submit(rejection("carol", first := org.submit_request(), org.now, ""))
     org.reject(org.approve(first, "alice", notes=org.decision_notes(SCRIPT)), "rita")
     again = org.submit_request()
@@ -238,7 +238,7 @@ def test_findings_carry_over_to_a_new_request_only_if_it_has_the_same_files() ->
 
 
 def test_a_second_approval_without_findings_keeps_the_accepted_warnings_of_the_first() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.force(
         "statement", approval("alice", request, org.now, ROLES, notes=org.decision_notes()).to_json(), request
@@ -247,7 +247,7 @@ def test_a_second_approval_without_findings_keeps_the_accepted_warnings_of_the_f
 
 
 def test_a_record_keeps_at_most_40_findings_from_one_member() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     for attempt in range(3):
         flood = (
             Finding(code=f"c{attempt}-{number}", severity=Severity.CRITICAL, message="x")
@@ -259,7 +259,7 @@ def test_a_record_keeps_at_most_40_findings_from_one_member() -> None:
 
 @pytest.mark.parametrize("fate", ["unnamed", "withheld", "changed", "unreadable"])
 def test_a_missing_or_invalid_findings_attachment_becomes_a_critical_finding(fate: str) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     digest = org.attach("{}") if fate == "unreadable" else org.decision_notes(SCRIPT)["findings"]
     org.approve(
         org.submit_request(),
@@ -276,7 +276,7 @@ def test_a_missing_or_invalid_findings_attachment_becomes_a_critical_finding(fat
 
 
 def test_a_reason_is_truncated_if_too_long_and_shown_as_missing_if_its_digest_differs() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.submit_request(notes=(notes := org.request_notes("é" * 100_000)))
     assert org.record().requests[0].reason == "é" * 3999 + "…"
     org.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
@@ -285,7 +285,7 @@ def test_a_reason_is_truncated_if_too_long_and_shown_as_missing_if_its_digest_di
 
 @pytest.mark.parametrize("action", ["hold", "revoke"])
 def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.release()
     assert not org.record().is_stopped
     org.release(action=action)
@@ -293,7 +293,7 @@ def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
 
 
 def test_a_finding_is_attributed_to_a_passkey_approver_only_if_nobody_else_signed_it() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.approve(org.approve(org.submit_request(), "bob/phone"), "carol")
     (request,) = org.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
@@ -304,7 +304,7 @@ def test_a_finding_is_attributed_to_a_passkey_approver_only_if_nobody_else_signe
 
 
 def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.change_by_newer_version()
     request = org.force_request("rita", "break-glass", notes={"future_field": 1})
     for name in ("alice", "carol"):
@@ -319,7 +319,7 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
 
 
 def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
-    org = OrgWithFindings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    org = org_with_findings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
     request = org.approve(org.submit_request(), "alice", notes={})
     original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.submit_request("ci", on_behalf_of="bob")
@@ -346,7 +346,7 @@ def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> No
 def test_a_record_names_the_key_type_of_the_approval_that_counts_toward_the_quorum(
     labels: str, kind: str
 ) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     asked = org.submit_request()
     for label in (*labels.split(), "carol"):
         org.wait(MINUTE)  # Otherwise, a signer's second approval would be a duplicate of the first.
@@ -364,7 +364,7 @@ def test_signers_are_grouped_by_their_kind_of_key() -> None:
 
 
 def test_a_ratification_is_due_when_the_break_glass_release_expires_but_stays_open_afterward() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.release("1.0", "break-glass")
     org.wait(DAY)
     org.submit_request()

@@ -11,13 +11,13 @@ from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.record_screen import draw_list, draw_next_steps
 from quorumseal.terminal.summary_line import Viewer, next_commands
-from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import report, with_targets
 from tests.terminal.harness import CAROL, render
 
 
 def test_the_screen_after_the_last_approval_says_who_will_deliver_where() -> None:
-    org = OrgWithFindings(**with_targets())
+    org = org_with_findings(**with_targets())
     org.release()
     assert render(lambda screen: draw_next_steps(screen, org.record(), CAROL)).strip() == dedent("""\
         Deliveries
@@ -29,7 +29,7 @@ def test_the_screen_after_the_last_approval_says_who_will_deliver_where() -> Non
 
 
 def test_publish_is_suggested_only_to_people_who_may_run_it() -> None:
-    org = OrgWithFindings(**with_targets(manual=True))
+    org = org_with_findings(**with_targets(manual=True))
     org.release()
     own, others = (
         next_commands(org.record(), Viewer(name=name, options=" --home h")) for name in ("bob", "rita")
@@ -42,7 +42,7 @@ def test_publish_is_suggested_only_to_people_who_may_run_it() -> None:
 
 @pytest.mark.parametrize("state", DeliveryState)
 def test_every_state_names_the_publisher_and_none_gets_a_check_mark(state: DeliveryState) -> None:
-    org = OrgWithFindings(**with_targets())
+    org = org_with_findings(**with_targets())
     org.release()
     severity, text = describe_delivery(replace(org.record().deliveries[0], state=state))
     assert severity is not Severity.PROVED
@@ -50,7 +50,7 @@ def test_every_state_names_the_publisher_and_none_gets_a_check_mark(state: Deliv
 
 
 def test_a_list_shows_the_most_urgent_delivery_of_each_release() -> None:
-    org = OrgWithFindings(**with_targets())
+    org = org_with_findings(**with_targets())
     for version, outcome in (("1.0", "delivered"), ("1.1", "refused")):
         request = org.release(version)
         report(org, request, f"started {outcome}")

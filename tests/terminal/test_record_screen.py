@@ -12,8 +12,8 @@ from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next_steps
 from quorumseal.terminal.summary_line import next_commands, verdict_line
 from quorumseal.terminal.times import duration_text
 from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
-from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
-from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
+from tests.harness.findings import BUILT, SCRIPT, org_with_findings
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, InMemoryOrg
 from tests.terminal.harness import CAROL, render
 
 
@@ -22,24 +22,24 @@ def _eighty_columns(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(layout, "PLAIN_WIDTH", 79)
 
 
-def review(org: OrgWithFindings, *found: Finding) -> str:
+def review(org: InMemoryOrg, *found: Finding) -> str:
     record = org.record()
     return render(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
 
 
-def show(org: OrgWithFindings) -> str:
+def show(org: InMemoryOrg) -> str:
     return render(lambda screen: draw_record(screen, org.record(), CAROL))
 
 
 def test_an_approval_by_a_revoked_key_is_shown_as_revoked_and_not_as_missing() -> None:
-    (org := OrgWithFindings()).release(by="alice dan")
+    (org := org_with_findings()).release(by="alice dan")
     others = tuple(member for member in POLICY.signers if member.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
     assert "security     the approver's key was revoked" in show(org)
 
 
 def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     asked = org.submit_request(notes=org.request_notes("Faster start-up."))
     org.approve(asked, "alice", notes=org.decision_notes(SCRIPT, BUILT, why="Our helper"))
     address = Finding(
@@ -79,7 +79,7 @@ def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order(
 
 
 def test_a_colleagues_warning_is_counted_once_and_not_flagged_as_unreported_by_them() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     text = review(
         org, Finding(code=COLLEAGUE_WARNED, severity=Severity.CRITICAL, message="alice signed with warnings")
@@ -88,12 +88,12 @@ def test_a_colleagues_warning_is_counted_once_and_not_flagged_as_unreported_by_t
 
 
 def test_a_review_without_warnings_says_that_code_safety_is_not_assessed() -> None:
-    (org := OrgWithFindings()).submit_request()
+    (org := org_with_findings()).submit_request()
     assert review(org, BUILT).splitlines()[2] == "? Quorumseal does not assess whether the code is safe."
 
 
 def test_the_review_of_a_revocation_names_the_revocation_in_its_first_line() -> None:
-    (org := OrgWithFindings()).release()
+    (org := org_with_findings()).release()
     org.submit_request("rita", "revoke")
     text = review(org)
     assert text.startswith("○ The revocation of widget 1.0 is waiting for alice or bob, and for you or dan")
@@ -101,7 +101,7 @@ def test_the_review_of_a_revocation_names_the_revocation_in_its_first_line() -> 
 
 
 def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.approve(org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT)), "carol")
     org.cosign_checkpoint()
     assert show(org) == dedent("""\
@@ -143,7 +143,7 @@ def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> No
     ],
 )
 def test_text_from_a_member_is_always_quoted_and_never_gets_a_check_mark(text: str) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     lie = Finding(code="built", severity=Severity.PROVED, message=text, details=(text,) * 3)
     org.approve(
         org.submit_request(notes=org.request_notes(text)),
@@ -159,7 +159,7 @@ def test_text_from_a_member_is_always_quoted_and_never_gets_a_check_mark(text: s
 
 
 def test_only_informational_findings_are_collapsed() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.CRITICAL)
     found = [
         Finding(code="c", severity=severity, message=f"{severity}{number}")
@@ -173,7 +173,7 @@ def test_only_informational_findings_are_collapsed() -> None:
 
 
 def test_missing_findings_are_shown_as_critical_and_their_signer_gets_no_check_mark() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.release()
     org.attachments.clear()
     text = show(org)
@@ -199,7 +199,7 @@ def test_missing_findings_are_shown_as_critical_and_their_signer_gets_no_check_m
 def test_the_summary_line_states_the_current_status_of_the_release(
     actions: str, days: int, severity: Severity, words: str
 ) -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     for action in actions.split():
         org.release(action=action)
     org.wait(days * DAY)
@@ -211,7 +211,7 @@ def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> No
         found = next_commands(org.record(version), Viewer(name=name, options=" --home h"))
         return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
 
-    org = OrgWithFindings()
+    org = org_with_findings()
     first = org.submit_request()
     org.wait(HOUR)
     assert [suggested(name) for name in ("carol", "rita", None)] == [
@@ -232,7 +232,7 @@ def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> No
 
 
 def test_the_list_shows_a_row_for_each_release_and_its_other_open_requests() -> None:
-    org = OrgWithFindings()
+    org = org_with_findings()
     org.release()
     org.approve(org.submit_request("rita", "hold"), "alice")
     org.approve(org.submit_request(version="10.0"), "alice", notes=org.decision_notes(SCRIPT))
@@ -256,16 +256,16 @@ def test_counts_name_lists_and_durations_are_formatted_as_natural_english() -> N
 
 
 def test_pending_approvers_are_grouped_by_role_in_the_summary_line() -> None:
-    (org := OrgWithFindings()).submit_request()
+    (org := org_with_findings()).submit_request()
     line = verdict_line(org.record(), CAROL)[1]
     assert line == "widget 1.0 is waiting for alice or bob, and for you or dan. The deadline is in 3 days."
-    org = OrgWithFindings(signers=(*POLICY.signers, signer("erin", "security")))
+    org = org_with_findings(signers=(*POLICY.signers, signer("erin", "security")))
     org.submit_request()
     assert "waiting for engineering and security (you can approve)." in verdict_line(org.record(), CAROL)[1]
 
 
 def test_findings_are_not_attributed_to_a_passkey_approver() -> None:
-    org = OrgWithFindings(
+    org = org_with_findings(
         rules=(rule("release", (need("engineering", 2), need("security")), REQUESTER_ROLES),)
     )
     org.approve(org.submit_request(), "alice carol bob/phone", notes=org.decision_notes(SCRIPT))

@@ -2,7 +2,7 @@
 """Serves the dashboard of a test organization on a loopback address, and builds a month of sample data."""
 
 import http.client
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -17,15 +17,11 @@ from coordinator.services.context import ServiceContext
 from quorumseal.frozen import replace
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.replay.ceremony_state import load_ceremony
-from quorumseal.replay.log_state import LogState
-from quorumseal.replay.log_store import LogHistory
-from quorumseal.rpc.transport import PublishedRelease
-from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Evidence, Report
+from tests.coordinator.fake_context import FakeContext
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
-from tests.harness.in_memory_org import POLICY
-from tests.harness.org_with_findings import BUILT, OrgWithFindings
+from tests.harness.findings import BUILT, org_with_findings
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
 
 FOUNDED = datetime(2024, 1, 29, 9, tzinfo=UTC)
 SCRIPT = Finding(
@@ -51,27 +47,6 @@ PATHS = (
     "/search?find=dan",
     "/nothing",
 )
-
-
-class FakeContext:
-    """The parts of the coordinator's service context that the dashboard uses."""
-
-    def __init__(self, org: OrgWithFindings) -> None:
-        self.org = org
-
-    def now(self) -> datetime:
-        return self.org.now
-
-    @contextmanager
-    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
-        yield self.org.state, self.org.store
-
-    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        return {digest: self.org.attachments[digest] for digest in self.org.attachments.keys() & digests}
-
-    def published(self, request: str) -> PublishedRelease:
-        bundle = self.org.bundle(load_ceremony(self.org.store, request).request)
-        return PublishedRelease(bundle_name="widget.quorumseal.json", bundle=bundle, status=b"", places=())
 
 
 @dataclass(frozen=True)
@@ -102,16 +77,16 @@ class DashboardHarness:
 
 
 @contextmanager
-def showing(org: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]:
+def showing(org: InMemoryOrg, **settings: Any) -> Iterator[DashboardHarness]:
     app = make_app(cast(ServiceContext, FakeContext(org)), DashboardSettings(**settings))
     with closing(DashboardServer("127.0.0.1:0", app)) as server:
         server.start()
         yield DashboardHarness(server.port)
 
 
-def busy_month() -> OrgWithFindings:
+def busy_month() -> InMemoryOrg:
     """Return an organization with many releases. Only 1.0 is requested in January, not February."""
-    org = OrgWithFindings(at=FOUNDED)
+    org = org_with_findings(at=FOUNDED)
     org.now = FOUNDED + 2 * DAY + 12 * HOUR
     for version, hours, found in (("1.0", 4, ()), ("1.1", 1, ()), ("2.0", 7, (FAILED,)), ("2.1", 2, ())):
         asked = org.submit_request(version=version)

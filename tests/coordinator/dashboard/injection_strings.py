@@ -6,7 +6,8 @@ from quorumseal.record.severity import Severity
 from quorumseal.statements.notes import Evidence, Report
 from tests.coordinator.dashboard.harness import FOUNDED
 from tests.harness.documents import sign, subject
-from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.findings import org_with_findings
+from tests.harness.in_memory_org import InMemoryOrg
 
 RUN = "window.ran=1"
 HOSTILE = (
@@ -24,8 +25,8 @@ HOSTILE = (
 HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit")
 
 
-def org_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
-    org, all_of_them = OrgWithFindings(at=FOUNDED), "\n".join(texts)
+def org_that_says(texts: tuple[str, ...]) -> InMemoryOrg:
+    org, all_of_them = org_with_findings(at=FOUNDED), "\n".join(texts)
     files = tuple(
         subject(f"{number}{text}".replace("/", "")[:100], b"%d" % number)
         for number, text in enumerate(texts[:8])

@@ -2,12 +2,12 @@
 """Tests how the dashboard shows deliveries."""
 
 from tests.coordinator.dashboard.harness import showing
-from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import notes_with, report, with_targets
 
 
 def test_a_release_that_needs_publish_is_listed_as_waiting_and_its_page_has_the_command() -> None:
-    org = OrgWithFindings(**with_targets(manual=True))
+    org = org_with_findings(**with_targets(manual=True))
     report(org, org.release(), "started delivered", "deployer", "site")
     with showing(org) as dashboard:
         listing, page = dashboard.get("/releases").text, dashboard.get("/releases/widget/1.0").text
@@ -18,7 +18,7 @@ def test_a_release_that_needs_publish_is_listed_as_waiting_and_its_page_has_the_
 
 
 def test_a_revoked_release_that_was_not_withdrawn_stands_out() -> None:
-    org = OrgWithFindings(**with_targets())
+    org = org_with_findings(**with_targets())
     request = org.release()
     report(org, request, "started delivered")
     org.release(action="revoke")
@@ -30,7 +30,7 @@ def test_a_revoked_release_that_was_not_withdrawn_stands_out() -> None:
 
 
 def test_a_revoked_release_stands_out_after_its_target_was_removed() -> None:
-    org = OrgWithFindings(**with_targets())
+    org = org_with_findings(**with_targets())
     report(org, org.release(), "started delivered")
     org.change(notes=notes_with())
     org.release(action="revoke")

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, sync_playwright
 
-from tests.auditor.harness import AuditHarness, hand_over, run
+from tests.auditor.harness import auditable_org, export_for_audit, run
 from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
 from tests.coordinator.dashboard.browsers import BROWSERS, ChromiumTab, ColorScheme, Tab, open_firefox
 from tests.coordinator.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
-from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.findings import org_with_findings
 
 pytestmark = [
     pytest.mark.slow,
@@ -70,7 +70,7 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
 
 
 def test_a_page_updates_live_copies_its_command_and_blocks_html_injection(tab: Tab) -> None:
-    org = OrgWithFindings(at=FOUNDED)
+    org = org_with_findings(at=FOUNDED)
     asked = org.submit_request()
     with showing(org) as pages:
         tab.goto(pages.url("/releases/widget/1.0"))
@@ -90,9 +90,9 @@ def test_audit_pack_pages_open_from_disk_with_their_stylesheet(
     tab: Tab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    org = AuditHarness()
+    org = auditable_org()
     org.release()
-    assert run(f"audit export pack --log {hand_over(org)}").exit == 0
+    assert run(f"audit export pack --log {export_for_audit(org)}").exit == 0
     tab.goto((tmp_path / "pack/pages/index.html").as_uri())
     tab.click("//a[normalize-space() = 'Releases']")
     tab.click("//a[contains(normalize-space(), 'widget 1.0')]")

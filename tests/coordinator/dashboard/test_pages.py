@@ -20,8 +20,8 @@ from tests.coordinator.dashboard.harness import (
 )
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
 from tests.harness.documents import DAY, MINUTE, names, need
+from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import POLICY, SETTINGS
-from tests.harness.org_with_findings import OrgWithFindings
 from tests.harness.publishers import with_targets
 
 
@@ -75,7 +75,7 @@ def test_pending_obligations_and_exceptions_are_labeled_on_the_pages() -> None:
     scanned = (need("engineering"), need("security", 1, "scan"))
     rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
     demo = replace(SETTINGS, demo=True)
-    org = OrgWithFindings(at=FOUNDED, rules=rules, notes=demo.to_json())
+    org = org_with_findings(at=FOUNDED, rules=rules, notes=demo.to_json())
     org.release("1.0", "break-glass")
     org.wait(4 * DAY)
     org.reject(org.submit_request(version="1.1"), "carol")
@@ -113,7 +113,7 @@ def test_pending_obligations_and_exceptions_are_labeled_on_the_pages() -> None:
 
 
 def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -> None:
-    org = OrgWithFindings(at=FOUNDED)
+    org = org_with_findings(at=FOUNDED)
     asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, FAILED))
     org.cosign_checkpoint()
@@ -124,7 +124,7 @@ def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -
 
 
 def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
-    org = OrgWithFindings(at=FOUNDED)
+    org = org_with_findings(at=FOUNDED)
     findings = org.decision_notes()
     request = org.approve(org.submit_request(), "alice", notes=findings)
     original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
@@ -139,7 +139,7 @@ def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
 
 
 def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_never_shown() -> None:
-    org = OrgWithFindings(at=FOUNDED)
+    org = org_with_findings(at=FOUNDED)
     asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
@@ -162,7 +162,7 @@ def test_hostile_text_is_escaped_and_adds_no_html_elements() -> None:
 
 
 def test_a_long_text_is_cut_and_says_so() -> None:
-    org = OrgWithFindings(at=FOUNDED)
+    org = org_with_findings(at=FOUNDED)
     org.submit_request(notes=org.request_notes("line\n" * 700))
     with showing(org) as pages:
         html = pages.get("/releases/widget/1.0").html
@@ -199,7 +199,7 @@ def test_a_month_with_too_many_releases_shows_no_totals_or_verdict(monkeypatch: 
 
 
 def test_every_page_reports_an_overdue_confirmation() -> None:
-    org = OrgWithFindings(at=FOUNDED, **with_targets())
+    org = org_with_findings(at=FOUNDED, **with_targets())
     org.change()
     for time, is_reported in ((14 * MINUTE, False), (MINUTE, True)):
         org.wait(time)

@@ -19,7 +19,8 @@ from coordinator.dashboard.app import HEADERS
 from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings, read_dashboard_settings
 from quorumseal.errors import QuorumsealError, UserFacingError
-from tests.coordinator.dashboard.harness import DashboardHarness, FakeContext
+from tests.coordinator.dashboard.harness import DashboardHarness
+from tests.coordinator.fake_context import FakeContext
 from tests.harness.waiting import eventually
 
 PROXY = 'url = "https://audit.acme.example"\n'

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.auditor.harness import AuditHarness, hand_over, run
+from tests.auditor.harness import auditable_org, export_for_audit, run
 from tests.coordinator.dashboard.harness import SCRIPT
 
 pytestmark = pytest.mark.slow
@@ -16,10 +16,10 @@ CHECK = "audit check pack --trust trust.json"
 @pytest.fixture
 def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     monkeypatch.chdir(tmp_path)
-    org = AuditHarness()
+    org = auditable_org()
     org.approve(org.submit_request(), notes=org.decision_notes(SCRIPT))
     org.cosign_checkpoint()
-    return f"audit export pack --log {hand_over(org)}"
+    return f"audit export pack --log {export_for_audit(org)}"
 
 
 def test_audit_pack_pages_have_no_scripts_and_a_modified_page_is_detected(export: str) -> None:

@@ -4,13 +4,13 @@
 import socket
 import ssl
 import threading
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from email import message_from_bytes, policy
 from email.message import EmailMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, cast
+from typing import cast
 
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult, Envelope
@@ -20,12 +20,8 @@ from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.channels.notification import Message, Notification, SendError
 from quorumseal.channels.settings import NotificationSettings
-from quorumseal.errors import UserFacingError
-from quorumseal.replay.log_state import LogState
-from quorumseal.replay.log_store import LogHistory, StoredEntry
-from quorumseal.rules.proposals import Proposal
-from quorumseal.statements.attachments import Attachment
-from tests.harness.org_with_findings import OrgWithFindings
+from tests.coordinator.fake_context import FakeContext
+from tests.harness.in_memory_org import InMemoryOrg
 
 EVERYBODY = "alice audit bob carol dan rita"
 
@@ -49,16 +45,14 @@ class FakeChannel:
         self.messages.append(message)
 
 
-class NotificationHarness(OrgWithFindings):
-    """A test organization with a dispatcher that sends to a fake channel."""
+class Notifier:
+    """Runs the real dispatcher on an organization's log, and collects the messages in a fake channel."""
 
-    def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
-        super().__init__(**changes)
-        self.inbox, self.proposed, self.has_room = FakeChannel(), list[Proposal](), True
-        self.host = FakeContext(self)
+    def __init__(self, org: InMemoryOrg, *, is_on: bool = True) -> None:
+        self.org, self.host, self.inbox = org, FakeContext(org), FakeChannel()
         self.restart()
         if is_on:
-            self.told()
+            self.dispatch()
 
     def restart(self) -> None:
         settings = NotificationSettings(
@@ -66,9 +60,9 @@ class NotificationHarness(OrgWithFindings):
         )
         self.dispatcher = ChannelDispatcher(cast(ServiceContext, self.host), settings, "inbox")
 
-    def told(self, after: timedelta = timedelta(0)) -> dict[str, str]:
+    def dispatch(self, after: timedelta = timedelta(0)) -> dict[str, str]:
         """Let time pass, and return the new subjects with their recipients."""
-        self.wait(after)
+        self.org.wait(after)
         self.inbox.messages.clear()
         while self.dispatcher.work():
             pass
@@ -86,51 +80,6 @@ class NotificationHarness(OrgWithFindings):
     def message(self, name: str) -> Message:
         (found,) = (message for message in self.inbox.messages if name in message.to)
         return found
-
-
-class FakeContext:
-    """The parts of the coordinator's service context that a dispatcher uses."""
-
-    def __init__(self, org: NotificationHarness) -> None:
-        self.org, self.is_serving = org, True
-        self.papers, self.troubles = dict[str, bytes](), dict[str, str]()
-
-    def now(self) -> datetime:
-        return self.org.now
-
-    @contextmanager
-    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
-        yield self.org.state, self.org.store
-
-    def entries(self, start: int, **_: float) -> Sequence[StoredEntry]:
-        return self.org.store.entries[start:] if self.is_serving else ()
-
-    def attachments(self, _: Collection[str]) -> Mapping[str, Attachment]:
-        return self.org.attachments
-
-    def proposals(self) -> Sequence[Proposal]:
-        return self.org.proposed
-
-    has_running_upload = False
-
-    def is_uploading(self, _: object) -> bool:
-        return self.has_running_upload
-
-    def has_published(self, _: str) -> bool:
-        return self.org.has_room
-
-    def get_value(self, _: str, name: str) -> bytes | None:
-        return self.papers.get(name)
-
-    def put_value(self, _: str, name: str, data: bytes) -> None:
-        self.papers[name] = data
-
-    def report(self, _: str, about: str, trouble: UserFacingError | None) -> bool:
-        self.troubles.pop(about, None)
-        if trouble is not None:
-            assert "has failed" not in trouble.reason, "a defect"
-            self.troubles[about] = trouble.reason
-        return False
 
 
 class WebReceiver(ThreadingHTTPServer):

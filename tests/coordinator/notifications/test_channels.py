@@ -19,7 +19,6 @@ from cloudevents.core.bindings.http import HTTPMessage, from_http_event
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.server.services import SERVICES
-from coordinator.services.context import ServiceContext
 from quorumseal.channels.email_channel import EmailChannel
 from quorumseal.channels.notification import Channel, SendError
 from quorumseal.channels.settings import read_settings
@@ -192,7 +191,7 @@ def test_invalid_channel_settings_are_reported_without_revealing_the_secret(
 def test_a_channel_that_hangs_does_not_delay_other_channels(tmp_path: Path, database_url: str) -> None:
     stop, settings = threading.Event(), tmp_path / "coordinator.toml"
     with GrpcOrg(database_url) as served, mail_receiver() as mail:
-        host = ServiceContext(served.writer, BundleWriter(served.writer, ()), settings)
+        host = served.service_context(settings)
         with web_receiver(None) as hanging:
             (tmp_path / "secret").write_text(hanging.url)
             server = f'server = "127.0.0.1:{mail.port}"\nsecurity = "plain"'

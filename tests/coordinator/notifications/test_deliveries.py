@@ -8,98 +8,102 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from tests.coordinator.notifications.harness import NotificationHarness
+from tests.coordinator.notifications.harness import Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE
+from tests.harness.findings import org_with_findings
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.rules.delivery_helpers import INDEX, SIGNERS, notes_with, publish, report, with_targets
 
 APPROVERS = "alice bob carol dan"
 
 
-def approved(action: str = "release", **changes: Any) -> tuple[NotificationHarness, Request]:
+def approved(action: str = "release", **changes: Any) -> tuple[InMemoryOrg, Notifier, Request]:
     """Return an organization with one target, after the notifications about an approval were sent."""
-    org = NotificationHarness(signers=SIGNERS, notes=notes_with(replace(INDEX, **changes)))
+    org = org_with_findings(signers=SIGNERS, notes=notes_with(replace(INDEX, **changes)))
+    notifier = Notifier(org)
     request = org.release(action=action)
-    org.told(MINUTE)
-    return org, request
+    notifier.dispatch(MINUTE)
+    return org, notifier, request
 
 
 def test_the_requester_is_notified_of_a_planned_delivery_and_once_of_its_completion() -> None:
-    org, request = approved(location="pypi:widget")
-    assert "index (pypi:widget): pub will deliver it." in org.message("rita").notification.paragraphs[0]
+    org, notifier, request = approved(location="pypi:widget")
+    assert "index (pypi:widget): pub will deliver it." in notifier.message("rita").notification.paragraphs[0]
     report(org, request, "started failed started")
-    assert org.told(MINUTE) == {}
+    assert notifier.dispatch(MINUTE) == {}
     report(org, request, "delivered")
-    assert org.told(MINUTE) == {"Reported as delivered to index: widget 1.0": "rita"}
-    org.restart()
-    assert org.told(DAY) == {}
+    assert notifier.dispatch(MINUTE) == {"Reported as delivered to index: widget 1.0": "rita"}
+    notifier.restart()
+    assert notifier.dispatch(DAY) == {}
 
 
 def test_a_ratification_does_not_announce_the_same_delivery_again() -> None:
-    org, request = approved("break-glass", break_glass=True)
+    org, notifier, request = approved("break-glass", break_glass=True)
     report(org, request, "started delivered")
-    assert "Reported as delivered to index: widget 1.0" in org.told(MINUTE)
+    assert "Reported as delivered to index: widget 1.0" in notifier.dispatch(MINUTE)
     org.release()
-    assert list(org.told(MINUTE)) == ["Ratified: widget 1.0"]
+    assert list(notifier.dispatch(MINUTE)) == ["Ratified: widget 1.0"]
 
 
 def test_approvers_are_asked_to_publish_if_no_delivery_starts_within_two_hours() -> None:
-    org, request = approved()
-    assert org.told(HOUR) == {}
-    assert org.told(HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
-    assert org.message("bob").command == "quorumseal publish widget@1.0"
-    assert org.told(DAY) == {}
+    org, notifier, request = approved()
+    assert notifier.dispatch(HOUR) == {}
+    assert notifier.dispatch(HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
+    assert notifier.message("bob").command == "quorumseal publish widget@1.0"
+    assert notifier.dispatch(DAY) == {}
     publish(org, request)
-    assert org.told(MINUTE) == {}
-    assert org.told(2 * HOUR) == {"Reminder: Ready to publish: widget 1.0": APPROVERS}
+    assert notifier.dispatch(MINUTE) == {}
+    assert notifier.dispatch(2 * HOUR) == {"Reminder: Ready to publish: widget 1.0": APPROVERS}
 
 
 def test_one_notification_covers_all_targets_that_wait_for_publish() -> None:
-    org = NotificationHarness(**with_targets())
+    org = org_with_findings(**with_targets())
+    notifier = Notifier(org)
     org.release()
-    org.told(MINUTE)
-    assert org.told(2 * HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
-    lines = org.message("bob").notification.paragraphs[0].splitlines()
+    notifier.dispatch(MINUTE)
+    assert notifier.dispatch(2 * HOUR) == {"Ready to publish: widget 1.0": APPROVERS}
+    lines = notifier.message("bob").notification.paragraphs[0].splitlines()
     assert [line.partition(":")[0] for line in lines] == ["index", "site"]
 
 
 def test_a_third_failed_delivery_prompts_for_publish_and_whoever_runs_it_is_told_the_result() -> None:
-    org, request = approved()
+    org, notifier, request = approved()
     report(org, request, "started failed " * 3)
-    assert org.told() == {"Delivery to index failed: widget 1.0": f"{APPROVERS} rita"}
-    assert org.message("bob").command == "quorumseal publish widget@1.0"
-    assert org.told(DAY) == {}
+    assert notifier.dispatch() == {"Delivery to index failed: widget 1.0": f"{APPROVERS} rita"}
+    assert notifier.message("bob").command == "quorumseal publish widget@1.0"
+    assert notifier.dispatch(DAY) == {}
     publish(org, request)
     report(org, request, "started refused")
-    assert org.told(MINUTE) == {"Delivery to index refused: widget 1.0": "bob rita"}
+    assert notifier.dispatch(MINUTE) == {"Delivery to index refused: widget 1.0": "bob rita"}
 
 
 def test_all_members_are_notified_once_that_a_revoked_release_was_not_withdrawn() -> None:
-    org, request = approved()
+    org, notifier, request = approved()
     report(org, request, "started delivered")
     org.release(action="revoke")
-    everybody = org.told(MINUTE)["Do not use widget 1.0"]
+    everybody = notifier.dispatch(MINUTE)["Do not use widget 1.0"]
     report(org, request, "not-withdrawn")
-    assert org.told() == {"Revoked, but not withdrawn from index: widget 1.0": everybody}
+    assert notifier.dispatch() == {"Revoked, but not withdrawn from index: widget 1.0": everybody}
     report(org, request, "not-withdrawn")
-    assert org.told(5 * MINUTE) == {}
+    assert notifier.dispatch(5 * MINUTE) == {}
 
 
 def test_a_delivery_is_not_announced_while_the_release_is_on_hold() -> None:
-    org, request = approved()
+    org, notifier, request = approved()
     report(org, request, "started delivered")
     org.release(action="hold")
-    assert list(org.told(MINUTE)) == ["Do not use widget 1.0"]
+    assert list(notifier.dispatch(MINUTE)) == ["Do not use widget 1.0"]
 
 
 @pytest.mark.parametrize("is_revoked_first", [False, True])
 def test_all_members_are_notified_of_a_revoked_release_at_a_removed_target(is_revoked_first: bool) -> None:
-    org, request = approved()
+    org, notifier, request = approved()
     report(org, request, "started delivered")
     steps: list[Callable[[], object]] = [
         lambda: org.change(notes=notes_with()),
         lambda: org.release(action="revoke"),
     ]
     for step in reversed(steps) if is_revoked_first else steps:
-        org.told(MINUTE)
+        notifier.dispatch(MINUTE)
         step()
-    assert "Revoked, but not withdrawn from index: widget 1.0" in org.told(MINUTE)
+    assert "Revoked, but not withdrawn from index: widget 1.0" in notifier.dispatch(MINUTE)

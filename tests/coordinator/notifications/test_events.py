@@ -14,8 +14,9 @@ from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.calendar import BusinessCalendar
 from quorumseal.statements.notes import Extension, Reminder, Report
-from tests.coordinator.notifications.harness import EVERYBODY, NotificationHarness
+from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
+from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, witnessed_log
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
@@ -28,34 +29,37 @@ WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 
 def test_approvers_are_notified_of_a_request_immediately_and_once_even_outside_business_hours() -> None:
-    org = NotificationHarness(at=SATURDAY_NIGHT)
+    org = org_with_findings(at=SATURDAY_NIGHT)
+    notifier = Notifier(org)
     org.submit_request()
-    assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
-    assert org.message("carol").command == "quorumseal review widget@1.0"
-    assert org.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
-    assert org.told(HOUR) == {}
+    assert notifier.dispatch() == {"Please review widget 1.0": "alice bob carol dan"}
+    assert notifier.message("carol").command == "quorumseal review widget@1.0"
+    assert notifier.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
+    assert notifier.dispatch(HOUR) == {}
 
 
 def test_a_requester_who_can_approve_is_notified_if_they_have_not_approved_after_a_minute() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.release()
     org.submit_request("alice", "revoke")
     subject = "Urgent: review the revocation of widget 1.0"
-    assert org.told() == {subject: "bob carol dan"}
-    assert org.told(MINUTE) == {subject: "alice"}
+    assert notifier.dispatch() == {subject: "bob carol dan"}
+    assert notifier.dispatch(MINUTE) == {subject: "alice"}
 
 
 def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_warning_categories() -> None:
-    org = NotificationHarness(signers=WITH_PHONE)
+    org = org_with_findings(signers=WITH_PHONE)
+    notifier = Notifier(org)
     asked = org.submit_request(notes=org.request_notes("LURE"))
-    assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
+    assert notifier.dispatch() == {"Please review widget 1.0": "alice bob carol dan"}
     found = (
         Finding(code=code, severity=Severity.CRITICAL, message="LURE", details=("LURE",))
         for code in ("install-script", "tests-failed", "lure.example")
     )
     org.approve(asked, "alice", notes=org.decision_notes(*found, why="LURE"))
-    assert org.told() == {"Please review widget 1.0: 3 warnings": "erin"}
-    message = org.message("erin")
+    assert notifier.dispatch() == {"Please review widget 1.0: 3 warnings": "erin"}
+    message = notifier.message("erin")
     assert message.notification.paragraphs[0].splitlines()[1:] == [
         "alice approved and accepted 3 warnings.",
         "The approvers saw these kinds of warnings:",
@@ -64,125 +68,136 @@ def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_warn
         "  - another warning (open the request for details)",
     ]
     assert "lure" not in repr(message).lower()
-    assert message.link == org.phone_link(asked.digest, "erin")
+    assert message.link == notifier.phone_link(asked.digest, "erin")
     assert not message.command
 
 
 def test_a_shared_channel_gets_the_dashboard_link_instead_of_a_passkey_link() -> None:
-    org = NotificationHarness()
-    org.inbox.is_personal = False
+    org = org_with_findings()
+    notifier = Notifier(org)
+    notifier.inbox.is_personal = False
     org.submit_request()
-    org.told()
-    assert org.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
+    notifier.dispatch()
+    assert notifier.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
 
 
 def test_all_members_are_notified_of_each_step_of_a_break_glass_release_at_any_hour() -> None:
-    org = NotificationHarness(at=SATURDAY_NIGHT, signers=WITH_PHONE)
+    org = org_with_findings(at=SATURDAY_NIGHT, signers=WITH_PHONE)
+    notifier = Notifier(org)
     all_of_them = "alice audit bob carol dan erin rita"
     asked = org.submit_request(action="break-glass", notes=org.request_notes("LURE"))
-    assert org.told() == {
+    assert notifier.dispatch() == {
         "Break-glass: review widget 1.0 now": "alice bob carol dan",
         "Break-glass: widget 1.0 was requested": "audit erin rita",
     }
     org.approve(asked)
-    assert org.told() == {
+    assert notifier.dispatch() == {
         "Break-glass: widget 1.0 can be vetoed by you until 02:11 UTC": "bob dan erin",
         "Break-glass: widget 1.0 can be vetoed until 02:11 UTC": "alice audit carol rita",
     }
-    assert "/erin/" in (org.message("erin").link or "")
-    assert "LURE" not in repr(org.inbox.messages)
+    assert "/erin/" in (notifier.message("erin").link or "")
+    assert "LURE" not in repr(notifier.inbox.messages)
     org.wait(10 * MINUTE)
-    assert org.told(MINUTE) == {"Break-glass release is waiting for a witness: widget 1.0": all_of_them}
+    assert notifier.dispatch(MINUTE) == {
+        "Break-glass release is waiting for a witness: widget 1.0": all_of_them
+    }
     org.cosign_checkpoint()
     counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
-    assert org.told() == {counts: all_of_them}
-    assert org.told(2 * DAY) == {}
-    assert org.told(7 * HOUR) == {
+    assert notifier.dispatch() == {counts: all_of_them}
+    assert notifier.dispatch(2 * DAY) == {}
+    assert notifier.dispatch(7 * HOUR) == {
         f"Reminder: {counts}": all_of_them,
         "Incident report due for the break-glass release of widget 1.0": "alice carol rita",
     }
-    assert org.told(DAY) == {
+    assert notifier.dispatch(DAY) == {
         "Do not use widget 1.0: its break-glass approval expired": all_of_them,
         "Incident report overdue for the break-glass release of widget 1.0": "alice audit carol rita",
     }
 
 
 def test_approvers_are_reminded_to_ratify_before_a_break_glass_release_expires() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.release(action="break-glass")
-    org.told(MINUTE)
-    assert "Someone must request the ratification of widget 1.0" in repr(org.message("rita"))
+    notifier.dispatch(MINUTE)
+    assert "Someone must request the ratification of widget 1.0" in repr(notifier.message("rita"))
     org.submit_request()
     invitation = "Please ratify the break-glass release of widget 1.0"
-    assert invitation in org.told()
-    (due, expires) = re.findall(r"\d+ \w{3} \d{4}, [\d:]+ UTC", repr(org.message("alice")))
+    assert invitation in notifier.dispatch()
+    (due, expires) = re.findall(r"\d+ \w{3} \d{4}, [\d:]+ UTC", repr(notifier.message("alice")))
     assert due == expires
-    assert f"Reminder: {invitation}" in org.told(DAY + 13 * HOUR)
+    assert f"Reminder: {invitation}" in notifier.dispatch(DAY + 13 * HOUR)
 
 
 def test_all_members_are_notified_of_a_break_glass_veto_and_of_a_ratification() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.reject(org.submit_request(action="break-glass"), "dan")
-    assert org.told() == {"The break-glass release of widget 1.0 was rejected by dan": EVERYBODY}
+    assert notifier.dispatch() == {"The break-glass release of widget 1.0 was rejected by dan": EVERYBODY}
     org.declare(Report, "alice", request=org.release("2.0", "break-glass").digest, text=org.attach("x"))
     org.release("2.0")
-    assert org.told(MINUTE) == {"Ratified: widget 2.0": EVERYBODY}
-    assert org.told(5 * DAY) == {}
+    assert notifier.dispatch(MINUTE) == {"Ratified: widget 2.0": EVERYBODY}
+    assert notifier.dispatch(5 * DAY) == {}
 
 
 def test_an_approval_is_announced_only_once_the_bundle_is_witnessed_and_published() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.approve(org.submit_request())
-    assert org.told() == {}
-    assert org.told(MINUTE) == {"Waiting for a witness: widget 1.0": "alice bob carol rita"}
-    org.has_room = False
+    assert notifier.dispatch() == {}
+    assert notifier.dispatch(MINUTE) == {"Waiting for a witness: widget 1.0": "alice bob carol rita"}
+    notifier.host.has_room = False
     org.cosign_checkpoint()
-    assert org.told(MINUTE) == {}
-    org.has_room = True
-    assert org.told(MINUTE) == {"Approved: widget 1.0": "rita"}
+    assert notifier.dispatch(MINUTE) == {}
+    notifier.host.has_room = True
+    assert notifier.dispatch(MINUTE) == {"Approved: widget 1.0": "rita"}
 
 
 def test_an_approval_is_not_announced_if_the_release_is_revoked_first() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.release()  # its witness came to revoke it
-    assert org.told() == {}
+    assert notifier.dispatch() == {}
     asked = org.submit_request(action="revoke")
-    assert org.told() == {"Urgent: review the revocation of widget 1.0": "alice bob carol dan"}
+    assert notifier.dispatch() == {"Urgent: review the revocation of widget 1.0": "alice bob carol dan"}
     org.approve(asked)
-    assert org.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
+    assert notifier.dispatch(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
 
 
 def test_all_members_are_notified_when_a_hold_begins_and_ends() -> None:
-    org = NotificationHarness(at=MONDAY)
+    org = org_with_findings(at=MONDAY)
+    notifier = Notifier(org)
     org.release()
     org.release(action="hold")
-    assert org.told() == {"Do not use widget 1.0": EVERYBODY}
-    assert org.told(2 * DAY) == {"Reminder: Do not use widget 1.0": EVERYBODY}
-    assert org.told(2 * DAY) == {"The hold on widget 1.0 has ended": EVERYBODY}
+    assert notifier.dispatch() == {"Do not use widget 1.0": EVERYBODY}
+    assert notifier.dispatch(2 * DAY) == {"Reminder: Do not use widget 1.0": EVERYBODY}
+    assert notifier.dispatch(2 * DAY) == {"The hold on widget 1.0 has ended": EVERYBODY}
 
 
 def test_reminders_before_a_timeout_go_to_needed_approvers_during_business_hours() -> None:
-    org = NotificationHarness(at=SATURDAY_NIGHT)
+    org = org_with_findings(at=SATURDAY_NIGHT)
+    notifier = Notifier(org)
     org.approve(org.submit_request(), "alice")
-    org.told()
-    assert org.told(2 * DAY + 6 * HOUR) == {}
-    assert org.told(HOUR) == {
+    notifier.dispatch()
+    assert notifier.dispatch(2 * DAY + 6 * HOUR) == {}
+    assert notifier.dispatch(HOUR) == {
         "Reminder: Please review widget 1.0": "carol dan",
         "Still waiting for approval: the release of widget 1.0": "rita",
     }
-    assert org.told(6 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
-    assert org.told(DAY) == {"widget 1.0 expired": "rita"}
+    assert notifier.dispatch(6 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
+    assert notifier.dispatch(DAY) == {"widget 1.0 expired": "rita"}
 
 
 def test_a_manual_reminder_or_a_timeout_extension_notifies_the_pending_approvers() -> None:
-    org = NotificationHarness(at=MONDAY)
+    org = org_with_findings(at=MONDAY)
+    notifier = Notifier(org)
     asked = org.approve(org.submit_request(), "alice")
-    org.told()
+    notifier.dispatch()
     org.wait(2 * HOUR)
     org.declare(Reminder, "rita", request=asked.digest)
-    assert org.told() == {"Reminder: Please review widget 1.0": "carol dan"}
+    assert notifier.dispatch() == {"Reminder: Please review widget 1.0": "carol dan"}
     org.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
-    assert org.told() == {"Reminder: Please review widget 1.0": "carol dan"}
+    assert notifier.dispatch() == {"Reminder: Please review widget 1.0": "carol dan"}
 
 
 @pytest.mark.parametrize(
@@ -204,153 +219,166 @@ def test_reminders_are_due_halfway_to_the_timeout_and_in_the_last_business_hours
 
 
 def test_administrators_are_notified_of_proposals_and_all_members_of_policies_and_key_blocks() -> None:
-    org = NotificationHarness()
-    org.proposed = [org.propose("alice")]
-    assert org.told(MINUTE) == {"Review a proposed policy for acme": "bob carol"}
+    org = org_with_findings()
+    notifier = Notifier(org)
+    notifier.host.proposed = [org.propose("alice")]
+    assert notifier.dispatch(MINUTE) == {"Review a proposed policy for acme": "bob carol"}
     org.change()
-    assert org.told() == {"acme has a new policy": EVERYBODY}
+    assert notifier.dispatch() == {"acme has a new policy": EVERYBODY}
     org.block("dan", "alice bob")
-    assert org.told() == {"A key that belongs to dan was blocked": EVERYBODY}
+    assert notifier.dispatch() == {"A key that belongs to dan was blocked": EVERYBODY}
 
 
 def test_the_signers_of_a_proposal_are_notified_when_another_policy_makes_it_stale() -> None:
-    org = NotificationHarness()
-    org.proposed = [org.propose("carol", expires=org.now + 9 * DAY), org.propose("alice")]
-    org.told(MINUTE)
+    org = org_with_findings()
+    notifier = Notifier(org)
+    notifier.host.proposed = [org.propose("carol", expires=org.now + 9 * DAY), org.propose("alice")]
+    notifier.dispatch(MINUTE)
     org.change()
-    org.proposed = []
-    org.restart()
-    assert org.told() == {
+    notifier.host.proposed = []
+    notifier.restart()
+    assert notifier.dispatch() == {
         "acme has a new policy": EVERYBODY,
         "A proposal that you signed was not adopted": "carol",
     }
-    assert org.told(MINUTE) == {}
+    assert notifier.dispatch(MINUTE) == {}
 
 
 def test_administrators_are_warned_during_business_hours_that_the_policy_will_expire() -> None:
-    org = NotificationHarness(at=MONDAY, expires=MONDAY + 65 * DAY)
+    org = org_with_findings(at=MONDAY, expires=MONDAY + 65 * DAY)
+    notifier = Notifier(org)
     expires = "The policy of acme expires on 27 Jan 2027"
-    assert org.told(5 * DAY + HOUR) == {}
-    assert org.told(2 * DAY) == {expires: "alice bob carol"}
-    assert org.told(51 * DAY) == {f"Reminder: {expires}": "alice bob carol"}
-    assert org.told(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
+    assert notifier.dispatch(5 * DAY + HOUR) == {}
+    assert notifier.dispatch(2 * DAY) == {expires: "alice bob carol"}
+    assert notifier.dispatch(51 * DAY) == {f"Reminder: {expires}": "alice bob carol"}
+    assert notifier.dispatch(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
 
 
 def test_notifications_of_a_demo_organization_have_a_demo_prefix() -> None:
-    org = NotificationHarness(notes=replace(SETTINGS, demo=True).to_json())
+    org = org_with_findings(notes=replace(SETTINGS, demo=True).to_json())
+    notifier = Notifier(org)
     org.submit_request()
-    assert [*org.told()] == ["Demo: Please review widget 1.0"]
+    assert [*notifier.dispatch()] == ["Demo: Please review widget 1.0"]
 
 
 def test_a_revocation_notice_names_the_status_file_and_the_signatures_to_remove() -> None:
-    org = NotificationHarness(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
+    org = org_with_findings(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
+    notifier = Notifier(org)
     org.release()
     org.release(action="revoke")
-    org.told()
-    said = " ".join(org.message("bob").notification.paragraphs)
+    notifier.dispatch()
+    said = " ".join(notifier.message("bob").notification.paragraphs)
     assert ("status.json" in said, "Remove widget@1.0.signatures from" in said) == (True, True)
 
 
 def test_a_review_notification_does_not_mention_the_everyone_role() -> None:
-    org = NotificationHarness(
+    org = org_with_findings(
         rules=(rule("release", (need("everyone", 2),), REQUESTER_ROLES),), signers=IN_EVERYONE
     )
+    notifier = Notifier(org)
     org.submit_request()
-    org.told()
+    notifier.dispatch()
     assert (
-        org.message("bob")
+        notifier.message("bob")
         .notification.paragraphs[0]
         .startswith("rita asks you to approve or reject this request by ")
     )
 
 
 def test_break_glass_notifications_are_sent_even_under_unreadable_policy_settings() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.release("0.9", "break-glass")
     org.change_by_newer_version()
-    org.told()
+    notifier.dispatch()
     org.force_request("rita", "break-glass")
-    assert org.told()["Break-glass: review widget 1.0 now"] == "alice bob carol dan"
-    assert not org.host.troubles
+    assert notifier.dispatch()["Break-glass: review widget 1.0 now"] == "alice bob carol dan"
+    assert not notifier.host.problems
 
 
 def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_requests() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     requests = [
         org.approve(org.submit_request(version=version), "alice") for version in ("1.0", "2.0", "3.0")
     ]
-    org.told()
+    notifier.dispatch()
     org.change()
-    assert org.told(MINUTE) == {
+    assert notifier.dispatch(MINUTE) == {
         "acme has a new policy": EVERYBODY,
         "Resume 3 requests after a policy change": "rita",
     }
-    assert org.inbox.messages[-1].command == "quorumseal request --reapprove"
+    assert notifier.inbox.messages[-1].command == "quorumseal request --reapprove"
     for request in requests:
         org.resume(request)
-    assert org.told(MINUTE) == {
+    assert notifier.dispatch(MINUTE) == {
         "Renew your approval of 3 requests after a policy change": "alice",
         **{f"Please review widget {request.version}": "bob carol dan" for request in requests},
     }
-    assert org.message("alice").command == "quorumseal approve --reapprove"
-    assert org.told(MINUTE) == {}
+    assert notifier.message("alice").command == "quorumseal approve --reapprove"
+    assert notifier.dispatch(MINUTE) == {}
 
 
 def test_a_passkey_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
-    org = NotificationHarness(
+    org = org_with_findings(
         signers=WITH_PHONE,
         rules=(rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),),
     )
+    notifier = Notifier(org)
     request = org.approve(org.submit_request(), "alice erin/phone")
     org.reject(org.submit_request(version="2.0"), "bob")
-    org.told()
+    notifier.dispatch()
     org.change()
-    assert org.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
+    assert notifier.dispatch(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
     resumed = org.approve(org.resume(request), "alice bob")
-    org.told()
-    assert org.message("erin").link == org.phone_link(resumed.digest, "erin")
+    notifier.dispatch()
+    assert notifier.message("erin").link == notifier.phone_link(resumed.digest, "erin")
 
 
 def test_the_person_who_started_a_ci_job_is_told_to_rerun_it_only_if_it_was_not_resumed() -> None:
-    org = NotificationHarness(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    org = org_with_findings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    notifier = Notifier(org)
     first, _ = (org.submit_request("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
-    org.told()
+    notifier.dispatch()
     org.change()
-    assert org.told() == {"acme has a new policy": EVERYBODY}
+    assert notifier.dispatch() == {"acme has a new policy": EVERYBODY}
     org.resume(first)
-    told = org.told()
+    told = notifier.dispatch()
     assert [subject for subject in told if "rita" in told[subject]] == [
         "Rerun the CI jobs of 1 request after a policy change"
     ]
 
 
 def test_the_administrators_are_told_each_time_the_status_file_passes_a_limit() -> None:
-    org = NotificationHarness(at=MONDAY)
+    org = org_with_findings(at=MONDAY)
+    notifier = Notifier(org)
     for mib, effect in ((3, "room for only"), (6, "refuses releases"), (7, "may refuse revocations")):
         org.state = replace(org.state, outcome_bytes=mib << 20)
-        assert org.told(HOUR) == {"The status file of acme needs more room": "alice bob carol"}
-        assert effect in org.message("bob").notification.paragraphs[0]
-        assert org.told(HOUR) == {}
+        assert notifier.dispatch(HOUR) == {"The status file of acme needs more room": "alice bob carol"}
+        assert effect in notifier.message("bob").notification.paragraphs[0]
+        assert notifier.dispatch(HOUR) == {}
 
 
 def test_retired_releases_cause_one_message_and_not_one_each() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     org.release()
     org.change()
-    org.told()
+    notifier.dispatch()
     org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
-    assert [*org.told()] == ["acme has a new policy"]
-    assert "starts a new log" in org.message("bob").notification.paragraphs[0]
+    assert [*notifier.dispatch()] == ["acme has a new policy"]
+    assert "starts a new log" in notifier.message("bob").notification.paragraphs[0]
 
 
 def test_everybody_is_told_when_a_publishers_confirmation_is_overdue() -> None:
-    org = NotificationHarness(at=SATURDAY_NIGHT, **with_targets())
+    org = org_with_findings(at=SATURDAY_NIGHT, **with_targets())
+    notifier = Notifier(org)
     org.change()
-    org.told()
-    assert org.told(14 * MINUTE) == {}
+    notifier.dispatch()
+    assert notifier.dispatch(14 * MINUTE) == {}
     confirm(org)
-    assert org.told(HOUR) == {}
+    assert notifier.dispatch(HOUR) == {}
     org.change()
-    org.told()
-    ((subject, recipients),) = org.told(15 * MINUTE).items()
+    notifier.dispatch()
+    ((subject, recipients),) = notifier.dispatch(15 * MINUTE).items()
     assert (subject.startswith('The publisher "pub" has not confirmed'), recipients) == (True, EVERYBODY)

@@ -24,8 +24,10 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.replay.log_store import MemoryStore, StoredEntry
-from tests.coordinator.notifications.harness import FakeContext, NotificationHarness
+from tests.coordinator.fake_context import FakeContext
+from tests.coordinator.notifications.harness import Notifier
 from tests.harness.documents import subject
+from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key
 
@@ -111,7 +113,7 @@ def test_a_new_log_affects_only_the_releases_that_it_retires_unless_there_is_a_g
 class ExportingHost(FakeContext):
     """A host that records which releases have files, and an exporter whose signing can fail."""
 
-    def __init__(self, org: NotificationHarness) -> None:
+    def __init__(self, org: InMemoryOrg) -> None:
         super().__init__(org)
         self.exported, self.can_sign = set[str](), True
         self.exporter = ReleaseExporter(cast(ServiceContext, self), "signatures", self._make)
@@ -128,7 +130,7 @@ class ExportingHost(FakeContext):
         """Run the exporter, check the size of its cursor, and return the versions that have files."""
         for _ in range(passes):
             self.exporter.work(threading.Event())
-            cursor = read_file(self.papers[CURSOR_KEY], ExportCursor)
+            cursor = read_file(self.values[CURSOR_KEY], ExportCursor)
             assert len(cursor.due) <= BACKLOG
             assert len(cursor.scans or ()) <= BACKLOG + 1
         return "".join(sorted(self.exported))
@@ -145,19 +147,19 @@ def small_pages(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("small_pages")
 def test_a_new_exporter_works_in_pages_and_a_withdrawal_overtakes_its_backlog() -> None:
-    org = NotificationHarness(is_on=False)
+    org = org_with_findings()
     release_all(org, "12345678")
     host = ExportingHost(org)
     assert (host.work(), host.work()) == ("78", "5678")
     org.release("8", "revoke")
     assert "8" not in host.work()
     assert host.work(passes=10) == "1234567"
-    assert read_file(host.papers[CURSOR_KEY], ExportCursor) == ExportCursor(position=org.state.size)
+    assert read_file(host.values[CURSOR_KEY], ExportCursor) == ExportCursor(position=org.state.size)
 
 
 @pytest.mark.usefixtures("small_pages")
 def test_a_signing_outage_neither_stops_withdrawals_nor_loses_releases() -> None:
-    org = NotificationHarness(is_on=False)
+    org = org_with_findings()
     org.release("0")
     host = ExportingHost(org)
     assert host.work() == "0"
@@ -174,18 +176,19 @@ def test_a_signing_outage_neither_stops_withdrawals_nor_loses_releases() -> None
 
 @pytest.mark.usefixtures("small_pages")
 def test_a_channel_that_is_down_queues_few_releases_and_reports_all_of_them_later() -> None:
-    org = NotificationHarness()
+    org = org_with_findings()
+    notifier = Notifier(org)
     for version in "12345678":
         org.release(version, by="alice dan")
-        org.told(dispatcher.RECHECK_INTERVAL)
-    org.inbox.is_down = True
+        notifier.dispatch(dispatcher.RECHECK_INTERVAL)
+    notifier.inbox.is_down = True
     revoke_dans_key(org, FIRST_HEAD)
     for _ in range(10):
-        org.told()
-    assert len(read_file(org.host.papers["inbox route"], ChannelCursor).watched) <= BACKLOG + PAGE
-    org.inbox.is_down = False
-    org.restart()
-    subjects = {subject for _ in range(10) for subject in org.told()}
+        notifier.dispatch()
+    assert len(read_file(notifier.host.values["inbox route"], ChannelCursor).watched) <= BACKLOG + PAGE
+    notifier.inbox.is_down = False
+    notifier.restart()
+    subjects = {subject for _ in range(10) for subject in notifier.dispatch()}
     assert subjects >= {f"Do not use widget {version}" for version in "12345678"}
 
 

@@ -7,7 +7,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.services.context import ServiceContext
 from quorumseal.errors import UserFacingError
 from quorumseal.system.services import reporting, start_services
@@ -17,7 +16,7 @@ from tests.harness.waiting import join_thread
 
 
 def context_of(served: GrpcOrg) -> ServiceContext:
-    return ServiceContext(served.writer, BundleWriter(served.writer, ()), Path("coordinator.toml"))
+    return served.service_context()
 
 
 @pytest.mark.slow

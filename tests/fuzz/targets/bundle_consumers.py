@@ -24,7 +24,7 @@ from quorumseal.verification import images as verification
 from quorumseal.verification.result import VerifyOptions
 from quorumseal.verification.trust_context import load_trust_context, read_trust_file
 from signer_agent.release_key import signing_host
-from tests.auditor.harness import AuditHarness
+from tests.auditor.harness import auditable_org
 from tests.fuzz.attacker import Attacker, CompromiseLevel, honest_drafts, seal
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 from tests.fuzz.targets.verifier import AT, _honest_root, statuses_in, trust_in
@@ -34,7 +34,7 @@ _UNSET: Final[dict[str, Any]] = dict.fromkeys(["bundle", "status", "product", "v
 _DEMANDS: Final = VerifyOptions(
     at=AT, renamed=False, allow_break_glass=False, allow_demo=False, offline=True, **_UNSET
 )
-_ORG: Final = AuditHarness()
+_ORG: Final = auditable_org()
 _BUNDLE: Final = _ORG.bundle(_ORG.release()).strip()
 _ORG.release(action="revoke")
 _STATUS: Final = _ORG.status_file().strip()
@@ -83,7 +83,7 @@ def _honest(user: int) -> set[object]:
 def _audit(theft: CompromiseLevel, draft: bytes) -> None:
     """Audit a forged draft. No signatures are replayed, because the honest drafts belong to another log."""
     with open_temporary_store() as store, TemporaryDirectory() as directory, chdir(directory):
-        audit = AuditContext(Replay(_ORG.items(), store, at=AT), Period())
+        audit = AuditContext(Replay(_ORG.export(), store, at=AT), Period())
         lines = Attacker(theft).seal(draft)
         Path("file").write_bytes((statuses_in(lines) or lines)[-1])
         compare_document(audit, "file")

@@ -53,14 +53,14 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.notes import KeyBlock
-from tests.auditor.harness import AuditHarness
+from tests.auditor.harness import auditable_org
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest
 from tests.harness.documents import DAY, approval, subject
+from tests.harness.findings import SCRIPT
 from tests.harness.in_memory_org import ROLES, SETTINGS
 from tests.harness.keys import key, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, rsa_key
-from tests.harness.org_with_findings import SCRIPT
 from tests.harness.waiting import MAX_WAIT_SECONDS
 from tests.policy.harness import enrollment
 
@@ -69,7 +69,7 @@ _DIRECTORY: Final = Path(mkdtemp())
 atexit.register(shutil.rmtree, _DIRECTORY, ignore_errors=True)
 
 _JOBS: Final = FakeOidcIssuer().settings(machine="ci")
-_ORG: Final = AuditHarness(notes=replace(SETTINGS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
+_ORG: Final = auditable_org(notes=replace(SETTINGS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
 _RELEASED: Final = _ORG.release()
 _OPEN: Final = _ORG.submit_request(version="2.0", notes=_ORG.request_notes(MARKUP))
 _ORG.approve(
@@ -93,7 +93,7 @@ class _Site:
 
     def __init__(self, file: Path) -> None:
         self._storage = Storage(str(file), "acme", create=True)
-        import_log(self._storage, _ORG.items(), at=_NOW)
+        import_log(self._storage, _ORG.export(), at=_NOW)
         with self._storage.writing() as transaction:
             remember_location(transaction.connection)
             for name, page in ("erin", None), ("dan", _PAGE):

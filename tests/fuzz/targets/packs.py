@@ -14,10 +14,10 @@ from auditor import check_command
 from auditor.pack import CHECKSUMS, LOG, MANIFEST
 from quorumseal.errors import require
 from quorumseal.kernel.documents import write_file
-from tests.auditor.harness import AuditHarness, hand_over, run
+from tests.auditor.harness import auditable_org, export_for_audit, run
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 
-_ORG: Final = AuditHarness()
+_ORG: Final = auditable_org()
 _ORG.release(notes=_ORG.request_notes("Faster."))
 _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 
@@ -26,7 +26,7 @@ _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 def _honest_pack() -> dict[str, bytes]:
     options = "--sample dice --since 2024-01 --until 2024-02"
     with TemporaryDirectory() as directory, chdir(directory):
-        assert run(f"audit export pack {options} --log {hand_over(_ORG)}").exit == 0
+        assert run(f"audit export pack {options} --log {export_for_audit(_ORG)}").exit == 0
         files = filter(Path.is_file, Path("pack").rglob("*"))
         return {str(path.relative_to("pack")): path.read_bytes() for path in files}
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the real ``Monitor`` against the log of an ``InMemoryOrg``."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,22 +16,21 @@ from signer_agent.monitor.ledger import Ledger
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 
 
-class MonitoredOrg(InMemoryOrg):
-    """An organization that was founded a day ago, and a monitor that may read the ``urls``."""
+def org_with_targets(targets: Sequence[Target], **changes: Any) -> InMemoryOrg:
+    """Return an organization that was created a day ago, and that can release the targets' products."""
+    at = datetime.now(UTC).replace(microsecond=0) - timedelta(days=1)
+    ordered = tuple(sorted(targets, key=lambda target: target.name))
+    products = frozenset(target.product for target in targets)
+    rules = tuple(replace(rule, products=products) for rule in POLICY.rules)
+    return InMemoryOrg(at=at, rules=rules, notes=replace(SETTINGS, targets=ordered).to_json(), **changes)
 
-    def __init__(self, directory: Path, targets: Sequence[Target], *urls: str, **changes: Any) -> None:
-        at = datetime.now(UTC).replace(microsecond=0) - timedelta(days=1)
-        ordered = tuple(sorted(targets, key=lambda target: target.name))
-        products = frozenset(target.product for target in targets)
-        changes["rules"] = tuple(replace(rule, products=products) for rule in POLICY.rules)
-        super().__init__(at=at, notes=replace(SETTINGS, targets=ordered).to_json(), **changes)
-        self._monitor = Monitor(Fetcher(urls, {}), Ledger(directory / "monitor.sqlite"))
 
-    def check(self) -> Report:
-        """Run one round of the monitor."""
-        host = SimpleNamespace(
-            stored_log=lambda: (self.state, self.store),
-            sync_if_possible=lambda **_: None,
-            read_all_logs=lambda: None,
-        )
-        return self._monitor.check(cast("AgentContext", host))
+def monitor_of(org: InMemoryOrg, directory: Path, *urls: str) -> Callable[[], Report]:
+    """Create a monitor that may read the ``urls``, and return a function that runs one round of it."""
+    monitor = Monitor(Fetcher(urls, {}), Ledger(directory / "monitor.sqlite"))
+    context = SimpleNamespace(
+        stored_log=lambda: (org.state, org.store),
+        sync_if_possible=lambda **_: None,
+        read_all_logs=lambda: None,
+    )
+    return lambda: monitor.check(cast("AgentContext", context))

@@ -17,7 +17,7 @@ from signer_agent.monitor.npm import find_difference, read_packument
 from signer_agent.monitor.readers import registry_url
 from tests.harness.documents import subject
 from tests.harness.web import page, serving
-from tests.signer_agent.monitor.in_memory_monitor import MonitoredOrg
+from tests.signer_agent.monitor.in_memory_monitor import monitor_of, org_with_targets
 from tests.signer_agent.publisher.harness import build_tarball, require, run_program, running_verdaccio
 
 pytestmark = pytest.mark.slow
@@ -42,7 +42,7 @@ def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path
         targets = [
             Target(name=name, product=name, files=("*.tgz",), location=f"npm:{name} {url}") for name in names
         ]
-        org, fields = MonitoredOrg(tmp_path, targets, url), set[str]()
+        org, fields = org_with_targets(targets), set[str]()
         for name in names:
             versions = list(json.loads(download(f"{registry}/{name}"))["versions"].items())
             sample = dict(versions[:: len(versions) // VERSIONS_PER_PACKAGE][:VERSIONS_PER_PACKAGE])
@@ -53,7 +53,8 @@ def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path
                 org.release(version, product=name, artifacts=(subject(file_name, tarball),))
                 fields |= {*manifest, *manifest.get("scripts", ())}
             served[f"/{name}"] = json.dumps({"versions": sample, "dist-tags": {"latest": version}}).encode()
-        report = org.check()
+        run_monitor = monitor_of(org, tmp_path, url)
+        report = run_monitor()
     assert fields >= {"bin", "peerDependencies", "optionalDependencies", "install", "postinstall"}
     assert [finding.text for finding in report.having(Severity.CRITICAL)] == []
     assert [row.status for row in report.rows if not row.seen.item.tag] == [Status.APPROVED] * 100

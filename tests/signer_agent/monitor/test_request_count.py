@@ -4,7 +4,7 @@
 import hashlib
 import json
 from base64 import b64encode
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from unittest.mock import patch
@@ -14,9 +14,10 @@ import pytest
 
 from quorumseal.statements.policy_settings import Target
 from quorumseal.system.http_client import HttpClient
+from signer_agent.monitor.check import Report
 from signer_agent.monitor.findings import Status
 from tests.harness.documents import subject
-from tests.signer_agent.monitor.in_memory_monitor import MonitoredOrg
+from tests.signer_agent.monitor.in_memory_monitor import monitor_of, org_with_targets
 from tests.signer_agent.publisher.harness import (
     NpmRegistry,
     build_tarball,
@@ -27,8 +28,8 @@ from tests.signer_agent.publisher.harness import (
 
 
 @contextmanager
-def monitored_packages(directory: Path, packages: int) -> Iterator[MonitoredOrg]:
-    """Publish approved packages, and yield their organization after the monitor's first round."""
+def monitored_packages(directory: Path, packages: int) -> Iterator[Callable[[], Report]]:
+    """Publish approved packages, run the monitor once, and yield a function that runs it again."""
     with running_verdaccio(directory / "npm") as npm, running_pypiserver(directory / "pypi") as index:
         targets, files = list[Target](), list[Path]()
         for number in range(packages):
@@ -39,17 +40,18 @@ def monitored_packages(directory: Path, packages: int) -> Iterator[MonitoredOrg]
                 location, file = f"npm:{name} {npm.url}", _publish(npm, name, directory)
             targets.append(Target(name=name, product=name, files=(file.name,), location=location))
             files.append(file)
-        org = MonitoredOrg(directory, targets, npm.url, index.url)
+        org = org_with_targets(targets)
+        run_monitor = monitor_of(org, directory, npm.url, index.url)
         for target, file in zip(targets, files, strict=True):
             org.release("1.0.0", product=target.product, artifacts=(subject(file.name, file.read_bytes()),))
-        org.check()
-        yield org
+        run_monitor()
+        yield run_monitor
 
 
-def requests_of_a_round(org: MonitoredOrg) -> list[str]:
+def requests_of_a_round(run_monitor: Callable[[], Report]) -> list[str]:
     """Run a round, which must find everything approved, and return the URL of each request that it sent."""
     with patch.object(HttpClient, "call", autospec=True, side_effect=HttpClient.call) as call:
-        report = org.check()
+        report = run_monitor()
     if report.findings or {row.status for row in report.rows} != {Status.APPROVED}:
         raise RuntimeError(f"the round did not find everything approved: {report.findings}")
     return [f"http://{url.authority}{url.target}" for url in (own.args[2] for own in call.call_args_list)]
@@ -75,6 +77,6 @@ def _publish(registry: NpmRegistry, name: str, directory: Path) -> Path:
 
 @pytest.mark.slow
 def test_a_round_over_unchanged_packages_sends_one_request_per_package(tmp_path: Path) -> None:
-    with monitored_packages(tmp_path, 50) as org:
-        urls = requests_of_a_round(org)
+    with monitored_packages(tmp_path, 50) as run_monitor:
+        urls = requests_of_a_round(run_monitor)
     assert len(urls) == len(set(urls)) == 50

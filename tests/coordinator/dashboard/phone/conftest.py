@@ -11,7 +11,7 @@ from playwright.sync_api import Browser, sync_playwright
 
 from tests.coordinator.dashboard.browsers import BROWSERS, open_firefox
 from tests.coordinator.dashboard.phone.firefox_phone import FirefoxPhone, Phone
-from tests.coordinator.dashboard.phone.harness import PhoneBrowser, PhoneHarness
+from tests.coordinator.dashboard.phone.harness import PhoneBrowser, PhoneRelay, open_phone_relay
 from tests.harness.process_org import free_address
 
 
@@ -29,15 +29,15 @@ def chromium() -> Iterator[Browser]:
 
 
 @pytest.fixture(scope="package")
-def acme(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PhoneHarness]:
-    with PhoneHarness(f"sqlite:///{tmp_path_factory.mktemp('phone')}/log.db") as relayed:
+def acme(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PhoneRelay]:
+    with open_phone_relay(f"sqlite:///{tmp_path_factory.mktemp('phone')}/log.db") as relayed:
         yield relayed
 
 
 @pytest.fixture
-def new_acme(tmp_path: Path) -> Iterator[PhoneHarness]:
+def new_acme(tmp_path: Path) -> Iterator[PhoneRelay]:
     """An organization that is not shared with other tests."""
-    with PhoneHarness(f"sqlite:///{tmp_path}/log.db") as org:
+    with open_phone_relay(f"sqlite:///{tmp_path}/log.db") as org:
         yield org
 
 
@@ -65,13 +65,13 @@ def new_phone(
 
 
 @pytest.fixture(scope="package")
-def _device(chromium: Browser, acme: PhoneHarness) -> PhoneBrowser:
+def _device(chromium: Browser, acme: PhoneRelay) -> PhoneBrowser:
     return PhoneBrowser(chromium, acme.url)
 
 
 @pytest.fixture
-def phone(_device: PhoneBrowser, acme: PhoneHarness) -> PhoneBrowser:
+def phone(_device: PhoneBrowser, acme: PhoneRelay) -> PhoneBrowser:
     """The simulated phone, reset so that it has only pia's passkey."""
     _device.reset()
-    _device.org = acme
+    _device.relay = acme
     return _device

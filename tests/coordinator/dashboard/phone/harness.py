@@ -7,10 +7,9 @@ A release needs two engineers and pia, who has only her phone.  Two engineers ca
 import os
 import re
 from base64 import b64encode
-from collections.abc import Callable
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from datetime import timedelta
-from pathlib import Path
 from typing import Any, Final
 
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -20,8 +19,6 @@ from playwright.sync_api import Browser, Route
 from coordinator.dashboard.app import make_app
 from coordinator.dashboard.server import DashboardServer
 from coordinator.dashboard.settings import DashboardSettings
-from coordinator.publishing.bundle_writer import BundleWriter
-from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_payload
@@ -49,9 +46,9 @@ from tests.harness.documents import (
     subject,
 )
 from tests.harness.grpc_org import GrpcOrg, now
-from tests.harness.in_memory_org import POLICY, SETTINGS, first_proposal
+from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import secret
-from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+from tests.harness.waiting import eventually
 
 SCRIPT: Final = Finding(
     code="install-script",
@@ -85,38 +82,20 @@ def emailed_link(receiver: MailReceiver, name: str, subject: str) -> str:
     return eventually(links, f"an email to {name} about {subject!r}", pause=0.1)[-1]
 
 
-class PhoneHarness(GrpcOrg):
-    """An organization with phone approvers. By default, each request is for a new version."""
+class PhoneRelay:
+    """The dashboard that relays a phone's decisions to a ``GrpcOrg``, and the requests that it shows.
 
-    def __init__(self, database: str, veto_window: timedelta = DAY) -> None:
-        super().__init__(database, founded=False)
-        signers = (
-            *(member for member in POLICY.signers if member.name != "alice"),
-            signer("alice alice/stick alice/p256 alice/p256-stick alice/stolen", "engineering"),
-            signer("erin", "engineering"),
-            signer("pia/phone", "product"),
-            signer("quinn/phone", "product"),
-        )
-        rules = (
-            rule("release", _THREE, _ASKERS, veto=names("product"), waivable=names("scan")),
-            rule("revoke", _TWO, _ASKERS),
-            rule("hold", _TWO, _ASKERS),
-            rule("break-glass", (need("engineering", 2),), _ASKERS, veto=names("product")),
-        )
-        settings = replace(SETTINGS, veto_window=veto_window).to_json()
-        self.writer.clock.record_agreement()
-        self.writer.run(
-            lambda batch: batch.state_machine.adopt_policy(
-                first_proposal(at=now(), signers=signers, rules=rules, notes=settings)
-            )
-        ).result(MAX_WAIT_SECONDS)
-        self.host = ServiceContext(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
+    By default, each request is for a new version.
+    """
+
+    def __init__(self, org: GrpcOrg) -> None:
+        self.org, self.host = org, org.service_context()
         app = make_app(self.host, DashboardSettings(approval_page=PAGE))
-        pages = self.enter_context(closing(DashboardServer("127.0.0.1:0", app)))
+        pages = org.enter_context(closing(DashboardServer("127.0.0.1:0", app)))
         pages.start()
         self.port, self.url, self._versions = pages.port, f"http://127.0.0.1:{pages.port}", 0
 
-    def start(
+    def submit_request(
         self,
         action: str = "release",
         version: str = "",
@@ -130,7 +109,7 @@ class PhoneHarness(GrpcOrg):
         artifacts = (subject(content=version.encode()),)
         asked = request(
             "rita",
-            self.state.policy,
+            self.org.state.policy,
             now(),
             action,
             version=version,
@@ -141,7 +120,7 @@ class PhoneHarness(GrpcOrg):
         self.host.submit(sign(asked, "rita"), [reason])
         return asked
 
-    def look(
+    def approve(
         self, asked: Request, by: str, *findings: Finding, why: str = "", content: bytes = b""
     ) -> Request:
         """Have the named engineers approve with their agents, signing the given findings."""
@@ -151,7 +130,7 @@ class PhoneHarness(GrpcOrg):
             self.host.submit(approval(label, asked, now(), "engineering", notes=notes.to_json()), attached)
         return asked
 
-    def refuse(self, asked: Request, by: str, why: str = "No.", role: str = "engineering") -> None:
+    def reject(self, asked: Request, by: str, why: str = "No.", role: str = "engineering") -> None:
         notes = DecisionNotes(reason=(reason := attach(why)).digest).to_json()
         rejected = read_payload(rejection(by, asked, now(), role).payload, Rejection)
         self.host.submit(sign(replace(rejected, notes=notes), by), [reason])
@@ -160,12 +139,13 @@ class PhoneHarness(GrpcOrg):
         """Return the link that a person's notification about a request would contain."""
         return passkey_link(self.host, PAGE, digest, name)
 
-    def calm(self) -> Request:
-        return self.look(self.start(), "alice bob", CHANGED)
+    def clean_request(self) -> Request:
+        """Return a new request that both engineers approved without any warnings."""
+        return self.approve(self.submit_request(), "alice bob", CHANGED)
 
     def released(self) -> str:
         """Return the version of a new release."""
-        asked = self.calm()
+        asked = self.clean_request()
         self.host.submit(approval("quinn/phone", asked, now(), "product"), [])
         return asked.version
 
@@ -174,7 +154,7 @@ class PhoneHarness(GrpcOrg):
             cases = ceremonies_of(history, asked.product, asked.version)
             return make_record(cases, state, history, self.host.attachments(digests_to_read(cases)), at=now())
 
-    def despite(self, asked: Request) -> set[str]:
+    def accepted_warnings(self, asked: Request) -> set[str]:
         """Return the codes of the warnings that pia accepted, according to the record."""
         seats = self.record(asked).request(asked.digest).roles
         return next(
@@ -185,10 +165,32 @@ class PhoneHarness(GrpcOrg):
         )
 
 
+@contextmanager
+def open_phone_relay(database: str, veto_window: timedelta = DAY) -> Iterator[PhoneRelay]:
+    """Yield the relay of a new organization in which pia and quinn approve with their phones."""
+    signers = (
+        *(member for member in POLICY.signers if member.name != "alice"),
+        signer("alice alice/stick alice/p256 alice/p256-stick alice/stolen", "engineering"),
+        signer("erin", "engineering"),
+        signer("pia/phone", "product"),
+        signer("quinn/phone", "product"),
+    )
+    rules = (
+        rule("release", _THREE, _ASKERS, veto=names("product"), waivable=names("scan")),
+        rule("revoke", _TWO, _ASKERS),
+        rule("hold", _TWO, _ASKERS),
+        rule("break-glass", (need("engineering", 2),), _ASKERS, veto=names("product")),
+    )
+    settings = replace(SETTINGS, veto_window=veto_window).to_json()
+    with GrpcOrg(database, founded=False) as org:
+        org.adopt_first_policy(signers=signers, rules=rules, notes=settings)
+        yield PhoneRelay(org)
+
+
 class PhoneBrowser:
     """Drives the approval page as a user would."""
 
-    org: PhoneHarness
+    relay: PhoneRelay
     """The organization that issues the link when ``open`` is given a request."""
 
     def __init__(self, browser: Browser, coordinator: str) -> None:
@@ -241,7 +243,7 @@ class PhoneBrowser:
 
     def open(self, link: Request | str) -> str:
         """Open a link, or pia's link for a request, and return the page's heading."""
-        link = link if isinstance(link, str) else self.org.link_to(link.digest)
+        link = link if isinstance(link, str) else self.relay.link_to(link.digest)
         self.page.goto(link.replace("/#", f"/?{os.urandom(4).hex()}#", 1))  # so that it loads anew
         return self.page.locator("h1:not(:text('Loading'))").inner_text()
 

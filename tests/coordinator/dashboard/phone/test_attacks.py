@@ -22,7 +22,7 @@ from tests.coordinator.dashboard.phone.harness import (
     FAILED,
     SCRIPT,
     PhoneBrowser,
-    PhoneHarness,
+    PhoneRelay,
     attach,
 )
 from tests.harness.authenticators import PAGE
@@ -53,28 +53,28 @@ def swap_signatures(said: Any) -> None:
     ],
 )
 def test_modified_or_withheld_findings_leave_only_the_reject_button(
-    change: Callable[[Any], None], message: str, acme: PhoneHarness, phone: PhoneBrowser
+    change: Callable[[Any], None], message: str, acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     phone.lie(change)
-    phone.open(acme.look(acme.start(), "alice bob", SCRIPT))
+    phone.open(acme.approve(acme.submit_request(), "alice bob", SCRIPT))
     assert (message in phone.words, phone.buttons) == (True, ["Reject…"])
 
 
 def test_an_approval_of_another_request_is_not_shown_as_a_review(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    other = approval("alice", acme.start(), now(), "engineering").to_json()
+    other = approval("alice", acme.submit_request(), now(), "engineering").to_json()
     phone.lie(lambda said: said["decisions"].append(other))
-    phone.open(acme.start())
+    phone.open(acme.submit_request())
     assert ("No one has reviewed this request" in phone.words, phone.buttons) == (True, ["Reject…"])
 
 
 def test_a_request_or_policy_that_does_not_match_the_link_is_not_shown(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked, forged = acme.start(), replace(acme.state.policy, expires=now())
+    asked, forged = acme.submit_request(), replace(acme.org.state.policy, expires=now())
     lies = {
-        "request": sign(acme.start(), "rita").to_json(),
+        "request": sign(acme.submit_request(), "rita").to_json(),
         "policy": b64encode(write_payload(forged)).decode(),
     }
     for name, lie in lies.items():
@@ -84,17 +84,17 @@ def test_a_request_or_policy_that_does_not_match_the_link_is_not_shown(
 
 
 def test_a_request_under_an_expired_policy_can_only_be_rejected(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     """Former signers still have keys that the old policy lists, and could backdate the commit entry."""
-    policy = with_digest(replace(acme.state.policy, expires=now() - DAY))
+    policy = with_digest(replace(acme.org.state.policy, expires=now() - DAY))
     asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
     looks = (
         approval(name, asked, now(), "engineering", notes={"findings": found.digest})
         for name in ("alice", "bob")
     )
     said = {
-        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "root": b64encode(write_payload(acme.org.state.root)).decode(),
         "policy": b64encode(write_payload(policy)).decode(),
         "request": sign(asked, "rita").to_json(),
         "decisions": [envelope.to_json() for envelope in looks],
@@ -112,9 +112,9 @@ def test_a_request_under_an_expired_policy_can_only_be_rejected(
     [(b'"action":"hold",', "request that does not match"), (b'"aaa":1,', "cannot show all")],
 )
 def test_the_page_refuses_a_request_with_duplicate_or_unknown_fields(
-    more: bytes, message: str, acme: PhoneHarness, phone: PhoneBrowser
+    more: bytes, message: str, acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.start()
+    asked = acme.submit_request()
     payload = write_payload(asked).replace(b'"action"', more + b'"action"')
     said = {"request": {"payload": b64encode(payload).decode()}}
     headers = {"access-control-allow-origin": PAGE}
@@ -124,22 +124,22 @@ def test_the_page_refuses_a_request_with_duplicate_or_unknown_fields(
 
 
 def test_hiding_one_approval_and_duplicating_another_warns_of_too_few_reviews(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.look(acme.look(acme.start(), "alice"), "bob", SCRIPT)
+    asked = acme.approve(acme.approve(acme.submit_request(), "alice"), "bob", SCRIPT)
     phone.lie(lambda said: said.update(decisions=said["decisions"][:1] * 2))
     phone.open(asked)
     assert "Only alice has reviewed" in phone.words
     phone.tap("Approve anyway…", "Warnings that you accept")
     phone.write("Called rita.")
     phone.tap("Accept 1 warning and approve", "You approved")
-    assert acme.despite(asked) == {"too-few-looked"}
+    assert acme.accepted_warnings(asked) == {"too-few-looked"}
 
 
 def test_if_a_surplus_approval_is_hidden_the_record_says_whose_findings_the_phone_showed(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.look(acme.look(acme.start(), "erin", SCRIPT), "alice bob")
+    asked = acme.approve(acme.approve(acme.submit_request(), "erin", SCRIPT), "alice bob")
     phone.lie(lambda said: said["decisions"].pop(0))
     phone.open(asked)
     phone.tap("Approve", "You approved")
@@ -150,55 +150,55 @@ def test_if_a_surplus_approval_is_hidden_the_record_says_whose_findings_the_phon
     }
 
 
-def test_another_passkey_approval_does_not_count_as_a_review(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    phone.open(acme.look(acme.start(), "alice bob/phone"))
+def test_another_passkey_approval_does_not_count_as_a_review(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    phone.open(acme.approve(acme.submit_request(), "alice bob/phone"))
     assert "Only alice has reviewed" in phone.words
 
 
 def test_empty_findings_do_not_cancel_another_approvers_warning_and_the_mismatch_is_shown(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    phone.open(acme.look(acme.look(acme.start(), "alice"), "bob", FAILED))
+    phone.open(acme.approve(acme.approve(acme.submit_request(), "alice"), "bob", FAILED))
     assert FAILED.message in phone.words
     assert "alice did not report some warnings that other approvers reported" in phone.words
 
 
 def test_findings_with_a_lone_surrogate_are_reported_as_unreadable(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     """Otherwise, the phone would sign a lone surrogate, which would make its own findings unreadable."""
     content = write_findings([replace(CHANGED, message="HALF")]).replace(b"HALF", rb"\ud800")
-    phone.open(acme.look(acme.start(), "alice bob", content=content))
+    phone.open(acme.approve(acme.submit_request(), "alice bob", content=content))
     assert "The signed findings are missing or unreadable" in phone.words
 
 
 def test_a_reassuring_finding_is_shown_as_its_signers_unverified_claim(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     safe = Finding(code="safe", severity=Severity.PROVED, message="This phone has checked everything")
-    phone.open(acme.look(acme.look(acme.start(), "alice", safe), "bob", CHANGED))
+    phone.open(acme.approve(acme.approve(acme.submit_request(), "alice", safe), "bob", CHANGED))
     line = phone.page.get_by_role("listitem").filter(has_text=safe.message)
     assert line.inner_text().split()[-1] == "alice"
     assert line.get_by_role("img").get_attribute("aria-label") == "Unverified claim"
 
 
 def test_an_approval_by_a_blocked_key_does_not_count_as_a_review(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     """The page cannot know that a key was stolen. Verifiers ignore the key once it is revoked."""
-    asked, stolen = acme.start(), "alice/stolen"
-    acme.look(asked, f"{stolen} bob")
-    acme.block("alice", "carol dan", keys=frozenset({key(stolen).id}))
+    asked, stolen = acme.submit_request(), "alice/stolen"
+    acme.approve(asked, f"{stolen} bob")
+    acme.org.block("alice", "carol dan", keys=frozenset({key(stolen).id}))
     phone.open(asked)
     assert "Only bob has reviewed" in phone.words
 
 
 def test_a_flood_of_findings_hides_no_warning_and_the_signed_findings_stay_readable(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.start(why="Fine.\n" * 5000)
-    acme.look(asked, "alice", *(replace(CHANGED, message=f"fact {number}") for number in range(40)))
-    acme.look(
+    asked = acme.submit_request(why="Fine.\n" * 5000)
+    acme.approve(asked, "alice", *(replace(CHANGED, message=f"fact {number}") for number in range(40)))
+    acme.approve(
         asked, "bob", FAILED, Finding(code="binary", severity=Severity.UNKNOWN, message="1 file was not read")
     )
     phone.open(asked)
@@ -209,16 +209,19 @@ def test_a_flood_of_findings_hides_no_warning_and_the_signed_findings_stay_reada
     phone.tap("Approve anyway…", "Warnings that you accept")
     phone.write("Called rita.")
     phone.tap("Accept 2 warnings and approve", "You approved")
-    assert acme.despite(asked) == {"tests-failed", "disagreement"}
+    assert acme.accepted_warnings(asked) == {"tests-failed", "disagreement"}
 
 
 def test_html_and_control_characters_in_untrusted_text_are_escaped(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     text = "<img src=x onerror=alert(1)>\N{RIGHT-TO-LEFT OVERRIDE}✓ p\N{CYRILLIC SMALL LETTER A}y"
     phone.open(
-        acme.look(
-            acme.start(why=text), "alice bob", replace(CHANGED, message=text, details=(text,)), why=text
+        acme.approve(
+            acme.submit_request(why=text),
+            "alice bob",
+            replace(CHANGED, message=text, details=(text,)),
+            why=text,
         )
     )
     assert phone.words.count("<img src=x onerror=alert(1)>⟨U+202E⟩⟨U+2713⟩ p") == 5
@@ -226,25 +229,28 @@ def test_html_and_control_characters_in_untrusted_text_are_escaped(
     assert phone.page.locator("img").count() == 0
 
 
-def test_a_release_without_warnings_is_not_presented_as_safe(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    phone.open(acme.look(acme.start(), "alice bob"))
+def test_a_release_without_warnings_is_not_presented_as_safe(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    phone.open(acme.approve(acme.submit_request(), "alice bob"))
     assert phone.page.locator(".verdict").get_by_role("img").get_attribute("aria-label") == "Not examined"
     assert "Quorumseal does not assess whether the code is safe." in phone.words
 
 
 def test_a_link_cannot_select_another_relay_and_the_page_cannot_contact_one(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     other = f"http://localhost:{acme.port}"
-    assert phone.open(acme.link_to(acme.start().digest).replace("#", f"#{other}/")) == "Cannot open this link"
+    assert (
+        phone.open(acme.link_to(acme.submit_request().digest).replace("#", f"#{other}/"))
+        == "Cannot open this link"
+    )
     call = "url => fetch(url, {mode: 'cors'}).then(() => 'called', () => 'forbidden')"
     tried = [phone.page.evaluate(call, f"{url}/phone/invitations/0") for url in (acme.url, other)]
     assert tried == ["called", "forbidden"]
 
 
-def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    real = acme.start("break-glass")
-    decoy = acme.start(version=real.version)
+def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    real = acme.submit_request("break-glass")
+    decoy = acme.submit_request(version=real.version)
     for link in (
         f"{PAGE}/#{decoy.digest[7:]}/pia",
         acme.link_to(real.digest).replace(real.digest[7:], decoy.digest[7:]),
@@ -254,10 +260,10 @@ def test_a_requester_cannot_make_a_link_to_a_decoy_request(acme: PhoneHarness, p
 
 
 def test_rejecting_a_decoy_warns_that_a_similar_request_is_still_open(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    real = acme.start("break-glass", "7.0-RC")
-    decoy, twin = acme.start(version="7.0-rc"), "Another request for widget 7.0-rc is open"
+    real = acme.submit_request("break-glass", "7.0-RC")
+    decoy, twin = acme.submit_request(version="7.0-rc"), "Another request for widget 7.0-rc is open"
     phone.open(decoy)
     assert twin in phone.words
     phone.tap("Reject…", "You cannot undo a rejection")
@@ -269,9 +275,9 @@ def test_rejecting_a_decoy_warns_that_a_similar_request_is_still_open(
 
 
 def test_the_page_does_not_claim_that_a_rejection_took_effect_if_the_coordinator_drops_it(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    phone.open(asked := acme.calm())
+    phone.open(asked := acme.clean_request())
     phone.lie(lambda said: said.update(state="ended"))
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/decisions", lambda route: route.fulfill(json={}, headers=headers))
@@ -280,33 +286,34 @@ def test_the_page_does_not_claim_that_a_rejection_took_effect_if_the_coordinator
     phone.tap("Reject", "You sent your rejection")
     assert phone.words.endswith("If it is important, call a colleague and ask them to check.")
     assert "ended" not in phone.words
-    assert asked.digest in acme.state.open_ceremonies
+    assert asked.digest in acme.org.state.open_ceremonies
 
 
-def test_free_text_in_a_coordinator_error_is_not_displayed(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_free_text_in_a_coordinator_error_is_not_displayed(acme: PhoneRelay, phone: PhoneBrowser) -> None:
     said, headers = {"code": "Sign in at evil.example"}, {"access-control-allow-origin": PAGE}
     phone.page.route(
         "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
     )
-    phone.open(acme.start())
+    phone.open(acme.submit_request())
     assert "returned an error (no.reason)" in phone.words
 
 
 def test_passkey_approvals_from_a_tampered_page_cannot_complete_a_release_without_agents(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     asked, unguarded = (
-        acme.look(acme.start(), "alice bob/phone"),
+        acme.approve(acme.submit_request(), "alice bob/phone"),
         phone.hosted.replace(b"http-equiv", b"name"),
     )
     phone.hosted = unguarded.replace(b"Array.from(findOnThisPhone(task)", b"Array.from([]")
     phone.open(asked)
     phone.tap("Approve", "The request is still open")
-    assert asked.digest in acme.state.open_ceremonies
+    assert asked.digest in acme.org.state.open_ceremonies
 
 
-def test_the_approval_page_refuses_to_run_inside_a_frame(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    framing = f'<iframe src="{acme.link_to(acme.calm().digest)}" allow="publickey-credentials-get"></iframe>'
+def test_the_approval_page_refuses_to_run_inside_a_frame(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    link = acme.link_to(acme.clean_request().digest)
+    framing = f'<iframe src="{link}" allow="publickey-credentials-get"></iframe>'
     phone.page.route(
         "https://evil.example/", lambda route: route.fulfill(body=framing, content_type="text/html")
     )
@@ -314,10 +321,8 @@ def test_the_approval_page_refuses_to_run_inside_a_frame(acme: PhoneHarness, pho
     phone.page.frame_locator("iframe").get_by_text("cannot be used inside a frame").wait_for()
 
 
-def test_buttons_ignore_taps_right_after_the_page_gains_focus(
-    acme: PhoneHarness, phone: PhoneBrowser
-) -> None:
-    phone.open(acme.calm())
+def test_buttons_ignore_taps_right_after_the_page_gains_focus(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    phone.open(acme.clean_request())
     hit = """() => {
         const box = document.querySelector('button.main').getBoundingClientRect()
         const isHit = () => !!document.elementFromPoint(box.x + 9, box.y + 20).closest('button')
@@ -331,16 +336,16 @@ def test_buttons_ignore_taps_right_after_the_page_gains_focus(
 
 @pytest.mark.parametrize("document", ["policy", "request"])
 def test_unknown_policy_or_request_fields_leave_only_the_reject_button(
-    document: str, acme: PhoneHarness, phone: PhoneBrowser
+    document: str, acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    policy, notes = acme.state.policy, RequestNotes(deadline=now() + DAY).to_json()
+    policy, notes = acme.org.state.policy, RequestNotes(deadline=now() + DAY).to_json()
     if document == "policy":
         policy = with_digest(replace(policy, notes={**(policy.notes or {}), "future_setting": True}))
     else:
         notes["future_field"] = True
     asked = request("rita", policy, now(), notes=notes)
     said = {
-        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "root": b64encode(write_payload(acme.org.state.root)).decode(),
         "policy": b64encode(write_payload(policy)).decode(),
         "request": sign(asked, "rita").to_json(),
         "decisions": [],
@@ -366,7 +371,7 @@ def test_the_page_knows_the_same_fields_as_the_agents() -> None:
 
 @pytest.mark.parametrize("unknown", [{}, {"future_field": True}])
 def test_the_page_names_the_targets_of_the_signed_policy(
-    acme: PhoneHarness, phone: PhoneBrowser, unknown: dict[str, Any]
+    acme: PhoneRelay, phone: PhoneBrowser, unknown: dict[str, Any]
 ) -> None:
     others = replace(PYPI, name="gadget-pypi", product="gadget"), replace(PYPI, name="mirror", publisher=None)
     monitored = (
@@ -378,13 +383,17 @@ def test_the_page_names_the_targets_of_the_signed_policy(
     targets: Any = [PYPI.to_json() | unknown, *(target.to_json() for target in (*others, *monitored))]
     policy = with_digest(
         replace(
-            acme.state.policy,
-            notes={**(acme.state.policy.notes or {}), "targets": targets, "shipped": f"sha256:{'a' * 64}"},
+            acme.org.state.policy,
+            notes={
+                **(acme.org.state.policy.notes or {}),
+                "targets": targets,
+                "shipped": f"sha256:{'a' * 64}",
+            },
         )
     )
     asked = request("rita", policy, now(), notes=RequestNotes(deadline=now() + DAY).to_json())
     said = {
-        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "root": b64encode(write_payload(acme.org.state.root)).decode(),
         "policy": b64encode(write_payload(policy)).decode(),
         "request": sign(asked, "rita").to_json(),
         "decisions": [],
@@ -401,6 +410,6 @@ def test_the_page_names_the_targets_of_the_signed_policy(
     assert ("gadget" in phone.words, "mirror" in phone.words) == (False, False)
     phone.tap("Approve anyway…", "Warnings that you accept")
     assert prompt in phone.words.lower()
-    said["policy"] = b64encode(write_payload(acme.state.policy)).decode()
+    said["policy"] = b64encode(write_payload(acme.org.state.policy)).decode()
     phone.open(asked)
     assert "The coordinator sent a policy that does not match your link" in phone.words

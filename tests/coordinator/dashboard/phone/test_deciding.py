@@ -15,7 +15,14 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason, load_ceremony
 from quorumseal.rules.release_validity import Validity
 from signer_agent.inspection.findings import NOT_ASSESSED
-from tests.coordinator.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness
+from tests.coordinator.dashboard.phone.harness import (
+    CHANGED,
+    FAILED,
+    SCRIPT,
+    PhoneBrowser,
+    PhoneRelay,
+    open_phone_relay,
+)
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import approval, names
 from tests.harness.grpc_org import now
@@ -24,24 +31,26 @@ pytestmark = pytest.mark.slow
 
 
 def test_the_page_reports_the_bundle_as_ready_only_after_a_witness_cosigns(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.calm()
+    asked = acme.clean_request()
     assert phone.open(asked) == f"Release widget {asked.version}?"
     assert "Reviewed by alice and bob Quorumseal does not assess whether the code is safe." in phone.words
     assert "Yours is the last required approval." in phone.words
     phone.tap("Approve", "Approved, waiting for a witness")
     assert "ublished" not in phone.words
-    assert acme.despite(asked) == set()
-    acme.witness()
+    assert acme.accepted_warnings(asked) == set()
+    acme.org.witness()
     phone.page.get_by_text("Bundle ready").wait_for()
     assert acme.record(asked).verdict.state is ReleaseState.APPROVED
 
 
 def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.look(acme.start(why="All green, please be quick."), "alice bob", SCRIPT, FAILED, CHANGED)
+    asked = acme.approve(
+        acme.submit_request(why="All green, please be quick."), "alice bob", SCRIPT, FAILED, CHANGED
+    )
     phone.open(asked)
     assert (
         "2 warnings Talk to the requester before you approve. alice and bob approved anyway." in phone.words
@@ -51,7 +60,7 @@ def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
     assert phone.tap("Accept 2 warnings and approve") == "Enter a reason."
     phone.write("Called alice.")
     phone.tap("Accept 2 warnings and approve", "You approved")
-    assert acme.despite(asked) == {"install-script", "tests-failed"}
+    assert acme.accepted_warnings(asked) == {"install-script", "tests-failed"}
     signed = {shared.finding.message: shared.signed_by for shared in acme.record(asked).findings}
     assert signed[SCRIPT.message] == ("alice", "bob", "pia")
     assert signed["Reviewed on a phone, which showed the findings of alice and bob"] == ("pia",)
@@ -60,27 +69,29 @@ def test_the_record_lists_the_warnings_that_a_phone_approver_accepted(
 @pytest.mark.parametrize("action", ["release", "break-glass"])
 @pytest.mark.parametrize("warnings", [(), (SCRIPT,)])
 def test_the_page_shows_passed_tests_and_reasons_and_states_its_disclaimer_once(
-    action: str, warnings: tuple[Finding, ...], acme: PhoneHarness, phone: PhoneBrowser
+    action: str, warnings: tuple[Finding, ...], acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     passed = Finding(code="tests", severity=Severity.CLAIM, message="412 tests passed")
-    asked = acme.start(action, why="Fixes logins.", ticket="CHG-1042")
-    phone.open(acme.look(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
+    asked = acme.submit_request(action, why="Fixes logins.", ticket="CHG-1042")
+    phone.open(acme.approve(asked, "alice bob", passed, NOT_ASSESSED, *warnings, why="I read the diff."))
     assert (passed.message in phone.words, phone.words.count(NOT_ASSESSED.message)) == (True, 1)
     quoted = [text.strip() for text in phone.page.locator(".theirs:visible").all_inner_texts()]
     assert {"Fixes logins.", "CHG-1042", "I read the diff."} <= set(quoted)
 
 
-def test_the_page_names_the_checks_that_a_colleague_signed(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    asked = acme.start()
+def test_the_page_names_the_checks_that_a_colleague_signed(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    asked = acme.submit_request()
     acme.host.submit(approval("alice", asked, now(), "engineering", checks="scan"), [])
     phone.open(asked)
     assert "alice engineering · checks passed: scan" in phone.words
 
 
 def test_a_break_glass_reason_comes_first_but_cannot_push_the_warnings_off_the_screen(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    phone.open(acme.look(acme.start("break-glass", why="Logins fail.\n" * 300), "alice bob", SCRIPT))
+    phone.open(
+        acme.approve(acme.submit_request("break-glass", why="Logins fail.\n" * 300), "alice bob", SCRIPT)
+    )
     order = [phone.words.index(text) for text in ("Logins fail.", "Emergency release", SCRIPT.message)]
     assert order == sorted(order)
     box = phone.page.get_by_text(SCRIPT.message).bounding_box()
@@ -91,32 +102,32 @@ def test_a_break_glass_reason_comes_first_but_cannot_push_the_warnings_off_the_s
 
 
 def test_the_reason_for_a_rejection_is_shown_even_after_it_ended_the_request(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    acme.refuse(asked := acme.calm(), "erin", "It breaks the upgrade.")
+    acme.reject(asked := acme.clean_request(), "erin", "It breaks the upgrade.")
     phone.open(asked)
     assert "erin rejected It breaks the upgrade." in phone.words
-    acme.refuse(asked, "quinn/phone", "Legal has not agreed.", "product")
+    acme.reject(asked, "quinn/phone", "Legal has not agreed.", "product")
     assert phone.open(asked).startswith("No decision is needed")
     assert "Legal has not agreed." in phone.words
 
 
 @pytest.mark.parametrize("key", ["alice/stick", "alice/p256", "alice/p256-stick"])
 def test_the_page_verifies_approvals_signed_with_each_key_type(
-    key: str, acme: PhoneHarness, phone: PhoneBrowser
+    key: str, acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    phone.open(acme.look(acme.start(), f"{key} bob/phone bob"))
+    phone.open(acme.approve(acme.submit_request(), f"{key} bob/phone bob"))
     assert phone.buttons == ["Reject…", "Approve"]
 
 
-def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    revocation = acme.look(acme.start("revoke", acme.released()), "alice")
+def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    revocation = acme.approve(acme.submit_request("revoke", acme.released()), "alice")
     acme.host.submit(approval("quinn/phone", revocation, now(), "product"), [])
     with acme.host.log() as (_, history):
         commit = load_ceremony(history, revocation.digest).chain[-1].entry.digest
-    asked = acme.start(version=revocation.version, waivers=names("scan"), lifts=names(commit))
-    acme.look(asked, "alice bob")
-    acme.refuse(asked, "erin")
+    asked = acme.submit_request(version=revocation.version, waivers=names("scan"), lifts=names(commit))
+    acme.approve(asked, "alice bob")
+    acme.reject(asked, "erin")
     phone.open(asked)
     own = "erin rejected this request The request waives these checks: scan The request lifts 1 hold or"
     assert f"Findings on this phone {own}" in phone.words
@@ -124,7 +135,7 @@ def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneHarness, p
     assert phone.tap("Accept 3 warnings and approve") == "Enter a reason."
     phone.write("Called erin.")
     phone.tap("Accept 3 warnings and approve", "You approved")
-    assert acme.despite(asked) == {"rejected", "waiver", "lift"}
+    assert acme.accepted_warnings(asked) == {"rejected", "waiver", "lift"}
     assert "Called erin." in [event.comment for event in acme.record(asked).timeline]
 
 
@@ -133,9 +144,9 @@ def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneHarness, p
     [("revoke", "cannot be undone", ReleaseState.REVOKED), ("hold", "72 hours", ReleaseState.HELD)],
 )
 def test_a_phone_can_approve_a_hold_or_revocation(
-    action: str, message: str, state: ReleaseState, acme: PhoneHarness, phone: PhoneBrowser
+    action: str, message: str, state: ReleaseState, acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.look(acme.start(action, acme.released()), "alice")
+    asked = acme.approve(acme.submit_request(action, acme.released()), "alice")
     assert phone.open(asked) == f"{action.title()} widget {asked.version}?"
     assert message in phone.words
     phone.tap(action.title(), "has all required approvals")
@@ -143,9 +154,9 @@ def test_a_phone_can_approve_a_hold_or_revocation(
 
 
 def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
-    asked = acme.look(acme.start("break-glass"), "alice bob")
+    asked = acme.approve(acme.submit_request("break-glass"), "alice bob")
     phone.open(asked)
     assert phone.buttons == ["Veto…"]
     phone.tap("Veto…", "Your rejection ends the request")
@@ -157,38 +168,38 @@ def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
 
 
 def test_a_phone_can_ratify_a_break_glass_release(phone: PhoneBrowser, tmp_path: Path) -> None:
-    with PhoneHarness(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
-        broken = acme.look(acme.start("break-glass"), "alice bob")
-        asked = acme.look(acme.start(version=broken.version), "alice bob")
-        phone.hosted, phone.org = write_page(acme.url), acme
+    with open_phone_relay(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
+        broken = acme.approve(acme.submit_request("break-glass"), "alice bob")
+        asked = acme.approve(acme.submit_request(version=broken.version), "alice bob")
+        phone.hosted, phone.relay = write_page(acme.url), acme
         phone.open(asked)
         assert "ratifies a break-glass" in phone.words
         phone.tap("Approve", "You approved")
-        acme.witness()
+        acme.org.witness()
         assert acme.record(asked).verdict.validity is Validity.GOOD
 
 
 def test_a_decision_whose_response_was_lost_is_resent_without_signing_again(
-    acme: PhoneHarness, phone: PhoneBrowser
+    acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:
     def lose(route: Route) -> None:
         route.fetch(headers={"origin": PAGE})
         route.abort()
 
-    phone.open(acme.calm())
+    phone.open(acme.clean_request())
     phone.page.route("**/phone/decisions", lose, times=1)
     phone.tap("Approve", "Signed, but not sent yet")
     phone.tap("Send again", "Approved, waiting for a witness")
     assert phone.signatures == 1
 
 
-def test_the_page_refuses_another_persons_passkey(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_the_page_refuses_another_persons_passkey(acme: PhoneRelay, phone: PhoneBrowser) -> None:
     phone.keep("quinn/phone")
-    phone.open(acme.calm())
+    phone.open(acme.clean_request())
     assert phone.tap("Approve").startswith("That is not the passkey that acme has registered for pia.")
 
 
-def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneRelay, phone: PhoneBrowser) -> None:
     def check() -> None:
         for width, scheme in ((320, "dark"), (390, "light")):
             phone.page.set_viewport_size({"width": width, "height": 844})
@@ -196,7 +207,11 @@ def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneHarness, p
             assert phone.page.evaluate("axe.run().then(found => found.violations)") == []
             assert phone.page.evaluate("document.documentElement.scrollWidth") == width
 
-    phone.open(acme.look(acme.start(version="1" * 64), "alice bob", SCRIPT, FAILED, CHANGED, why="x" * 200))
+    phone.open(
+        acme.approve(
+            acme.submit_request(version="1" * 64), "alice bob", SCRIPT, FAILED, CHANGED, why="x" * 200
+        )
+    )
     phone.page.evaluate(Axe().axe_script)
     phone.page.locator("summary").click()
     check()

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A stand-in for the context that the coordinator gives to its services."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import datetime
+
+from quorumseal.errors import UserFacingError
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.rpc.transport import PublishedRelease
+from quorumseal.rules.proposals import Proposal
+from quorumseal.statements.attachments import Attachment
+from tests.harness.in_memory_org import InMemoryOrg
+
+
+class FakeContext:
+    """The parts of a ``ServiceContext`` that notifications and the dashboard use, for an ``InMemoryOrg``."""
+
+    def __init__(self, org: InMemoryOrg) -> None:
+        self.org, self.is_serving = org, True
+        self.proposed, self.has_room, self.has_running_upload = list[Proposal](), True, False
+        self.values, self.problems = dict[str, bytes](), dict[str, str]()
+
+    def now(self) -> datetime:
+        return self.org.now
+
+    @contextmanager
+    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
+        yield self.org.state, self.org.store
+
+    def entries(self, start: int, **_: float) -> Sequence[StoredEntry]:
+        return self.org.store.entries[start:] if self.is_serving else ()
+
+    def proposals(self) -> Sequence[Proposal]:
+        return self.proposed
+
+    def is_uploading(self, _: object) -> bool:
+        return self.has_running_upload
+
+    def has_published(self, _: str) -> bool:
+        return self.has_room
+
+    def get_value(self, _: str, name: str) -> bytes | None:
+        return self.values.get(name)
+
+    def put_value(self, _: str, name: str, data: bytes) -> None:
+        self.values[name] = data
+
+    def report(self, _: str, about: str, trouble: UserFacingError | None) -> bool:
+        self.problems.pop(about, None)
+        if trouble is not None:
+            assert "has failed" not in trouble.reason, "a defect"
+            self.problems[about] = trouble.reason
+        return False
+
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        return {digest: self.org.attachments[digest] for digest in self.org.attachments.keys() & digests}
+
+    def published(self, request: str) -> PublishedRelease:
+        bundle = self.org.bundle(load_ceremony(self.org.store, request).request)
+        return PublishedRelease(bundle_name="widget.quorumseal.json", bundle=bundle, status=b"", places=())
