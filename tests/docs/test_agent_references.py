@@ -82,7 +82,7 @@ def codes_in_source() -> set[str]:
     texts = [
         text
         for text in texts
-        if re.search(r"finding_types|inspect\.findings|^class Finding", text, re.MULTILINE)
+        if re.search(r"finding_types|inspection\.findings|^class Finding", text, re.MULTILINE)
     ]
     npm = (PROJECT / "signer_agent/inspection/installers/npm.py").read_text()
     constants = dict(re.findall(r'(?m)^([A-Z_]+): Final = "([a-z-]+)"$', "\n".join([*texts, npm])))
