@@ -65,8 +65,8 @@ _PLAN_FILE, _SIZES_FILE = "plan.json", "sizes.json"
 _WITH_HOMES: Final = (*ADMINISTRATORS, NEWCOMER)
 
 
-class GeneratedOrg:
-    """A generated organization, whose coordinator and commands a ``ProcessOrg`` can run.
+class GeneratedHistory:
+    """The generated log and home directories on which a ``ProcessOrg`` runs the benchmarks.
 
     The computers alice, bob, carol, dan, and nina have agents. Only carol's has a replica before its first
     command. The first four are a quorum of the administrators, and nina is the person who joined last.
@@ -84,7 +84,7 @@ class GeneratedOrg:
         self.certificate = self.settings.tls_certificate.read_bytes()
 
     @classmethod
-    def generate(cls, team: ProcessOrg, plan: Plan) -> "GeneratedOrg":
+    def generate(cls, team: ProcessOrg, plan: Plan) -> "GeneratedHistory":
         """Write the history into the team's directory, or finish the history that was begun there."""
         plan_file = team.directory / _PLAN_FILE
         shape = {"days": plan.days, "per_day": plan.per_day, "people": plan.people, "keep": plan.keep_days}
@@ -212,7 +212,7 @@ def main() -> None:
         )
         (directory := arguments.directory.absolute() / name).mkdir(parents=True, exist_ok=True)
         with open_process_org(directory) as team:
-            samples = GeneratedOrg.generate(team, plan).read_samples()
+            samples = GeneratedHistory.generate(team, plan).read_samples()
     _print_sizes(samples)
 
 

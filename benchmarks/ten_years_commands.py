@@ -24,7 +24,7 @@ from typing import Final
 
 from benchmarks.costs import Cost, format_result, run_once
 from benchmarks.simulated_history import NEWCOMER
-from benchmarks.ten_years import VETERAN, GeneratedOrg
+from benchmarks.ten_years import VETERAN, GeneratedHistory
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.errors import ExitCode
@@ -69,12 +69,12 @@ def main() -> None:
 
 
 @contextmanager
-def _serve_copy(original: Path, scratch: Path) -> Iterator[GeneratedOrg]:
+def _serve_copy(original: Path, scratch: Path) -> Iterator[GeneratedHistory]:
     """Copy a generated organization into ``scratch``, and run the copy's coordinator."""
-    if not GeneratedOrg.is_finished(original):
+    if not GeneratedHistory.is_finished(original):
         sys.exit(f"{original} has no finished history. Run: benchmarks/run ten_years {original.parent}")
     with open_process_org(shutil.copytree(original, scratch / original.name)) as team:
-        org = GeneratedOrg(team)
+        org = GeneratedHistory(team)
         # Otherwise, the coordinator would take the copy for a restored backup, and wait for the witnesses.
         with closing(Storage(org.settings.database, "acme")) as storage, storage.writing() as transaction:
             remember_location(transaction.connection)
@@ -83,7 +83,7 @@ def _serve_copy(original: Path, scratch: Path) -> Iterator[GeneratedOrg]:
         team.stop()
 
 
-def _run(org: GeneratedOrg, name: str, line: str, exit_code: int = ExitCode.DONE) -> tuple[Cost, str]:
+def _run(org: GeneratedHistory, name: str, line: str, exit_code: int = ExitCode.DONE) -> tuple[Cost, str]:
     """Run a command on a person's computer, and return its cost and its output."""
     command = (
         sys.executable,
@@ -96,23 +96,23 @@ def _run(org: GeneratedOrg, name: str, line: str, exit_code: int = ExitCode.DONE
     return run_once(command, org.team.computer(name), {exit_code})
 
 
-def _compare_everyday_commands(old: GeneratedOrg, young: GeneratedOrg, rounds: int) -> None:
+def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, rounds: int) -> None:
     print(f"\nCPU time in the old organization relative to its first week (medians of {rounds})")
-    approved: dict[GeneratedOrg, list[str]] = {old: [], young: []}
+    approved: dict[GeneratedHistory, list[str]] = {old: [], young: []}
 
-    def compare(title: str, prepare: Callable[[GeneratedOrg], str], times: int = rounds) -> None:
-        costs: dict[GeneratedOrg, list[Cost]] = {old: [], young: []}
+    def compare(title: str, prepare: Callable[[GeneratedHistory], str], times: int = rounds) -> None:
+        costs: dict[GeneratedHistory, list[Cost]] = {old: [], young: []}
         for org in (young, old) * times:
             costs[org].append(_run(org, VETERAN, prepare(org))[0])
         late, early = (Cost(*map(median, zip(*costs[org], strict=True))) for org in (old, young))
         ratio = format_result(late.seconds / early.seconds, _MAX_RATIO)
         print(f"  {title:12}{ratio}  (old: {late}; young: {early})", flush=True)
 
-    def approve(org: GeneratedOrg) -> str:
+    def approve(org: GeneratedHistory) -> str:
         approved[org].append(org.request_next())
         return f"approve {approved[org][-1]} --yes"
 
-    def remove_someone(org: GeneratedOrg) -> str:
+    def remove_someone(org: GeneratedHistory) -> str:
         state = org.read_state()
         others = {signer.name for signer in state.policy.signers} - {one.name for one in state.root.signers}
         return f"policy edit --remove {max(others)} --yes"
@@ -126,7 +126,7 @@ def _compare_everyday_commands(old: GeneratedOrg, young: GeneratedOrg, rounds: i
     compare("policy edit", remove_someone)
 
 
-def _measure_join(org: GeneratedOrg) -> None:
+def _measure_join(org: GeneratedHistory) -> None:
     print("\nA new agent joins the old organization: seconds and MiB", flush=True)
     invitation = org.team.run(OPERATOR, f"coordinator invite {_JOINER} --json").json["invitation"]
     joining, _ = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase --no-at-login --yes")
@@ -137,7 +137,7 @@ def _measure_join(org: GeneratedOrg) -> None:
     print(f"  {_describe_replicas(org, _JOINER)}", flush=True)
 
 
-def _measure_old_revocation(org: GeneratedOrg) -> None:
+def _measure_old_revocation(org: GeneratedHistory) -> None:
     print("\nA new agent requests the revocation of the old organization's first release", flush=True)
     # The policy does not list the person who has just joined, so a listed person gets a copy of that replica.
     for file in org.home(_JOINER).directory.glob("replica.sqlite*"):
@@ -158,7 +158,7 @@ def _measure_old_revocation(org: GeneratedOrg) -> None:
     print(f"  Finding the release took {total} (commands: {len(costs)}). Then signing took {signing}.")
 
 
-def _describe_replicas(org: GeneratedOrg, name: str) -> str:
+def _describe_replicas(org: GeneratedHistory, name: str) -> str:
     parts = []
     for file in sorted(org.home(name).directory.glob("*.sqlite")):
         with closing(sqlite3.connect(file)) as database:

@@ -186,3 +186,9 @@ def test_no_file_imports_from_a_test_module() -> None:
         if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
     ]
     assert imports == []
+
+
+def test_only_the_harness_defines_or_subclasses_a_test_organization() -> None:
+    definition = re.compile(r"^ *class (\w*Org\b|\w+\(.*Org\b)", re.MULTILINE)
+    directories = {path.parent for path in files_ending(".py") if definition.search(path.read_text())}
+    assert directories == {ROOT / "tests/harness"}

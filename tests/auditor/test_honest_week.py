@@ -31,8 +31,8 @@ def people(
 ) -> Iterator[CliOrg]:
     with open_agent_factory(
         tmp_path, rules=(SCANNED, REVOKE, BREAK_GLASS, STRICT_HOLD), notes=NO_VETO_WINDOW
-    ) as laptops:
-        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
+    ) as agent_factory:
+        yield CliOrg(agent_factory, tmp_path / "work", monkeypatch, capsys)
 
 
 def request(people: CliOrg, version: str, options: str = "", command: str = "request") -> None:

@@ -70,11 +70,11 @@ def log_job_request(
 
 
 def machine_approves(people: CliOrg) -> bool:
-    home = people.laptops.home("rita")
+    home = people.agent_factory.home("rita")
     home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
     (home.directory / "widget@1.0").mkdir()
     (home.directory / "widget@1.0" / ARTIFACT).write_bytes((people.directory / ARTIFACT).read_bytes())
-    AutoApprover(Screen(StringIO())).approve_matching(people.laptops.synced("rita"))
+    AutoApprover(Screen(StringIO())).approve_matching(people.agent_factory.synced("rita"))
     return "rita" in people.signers()
 
 
@@ -106,9 +106,9 @@ def people(
     settings = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
     with open_agent_factory(
         tmp_path, notes=settings, rules=rules, signers=POLICY.signers[:4] + machines
-    ) as laptops:
-        laptops.org.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
-        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
+    ) as agent_factory:
+        agent_factory.org.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
+        yield CliOrg(agent_factory, tmp_path / "work", monkeypatch, capsys)
 
 
 @pytest.mark.slow
@@ -205,7 +205,7 @@ def test_files_are_downloaded_only_after_the_token_is_verified(
 
     (people.directory / ARTIFACT).unlink()
     with serving(serve_artifact) as server:
-        address, home = f"http://{server}/", people.laptops.home("alice")
+        address, home = f"http://{server}/", people.agent_factory.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(address,)))
         token = mint_token(people, issuer, replace(ASK, download=address) if is_token_valid else ASK)
         request = log_job_request(people, issuer, {TOKEN_FILE: token}, notes={"download": address})

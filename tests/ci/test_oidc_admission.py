@@ -44,13 +44,13 @@ ASK = JobRequestParams(
 class JobEndpoint:
     """A coordinator that holds the key of the machine signer ci."""
 
-    def __init__(self, served: GrpcOrg, issuer: FakeOidcIssuer) -> None:
-        self.served, self.issuer = served, issuer
+    def __init__(self, grpc_org: GrpcOrg, issuer: FakeOidcIssuer) -> None:
+        self.org, self.issuer = grpc_org, issuer
         allowed = issuer.settings(machine="ci")
         settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
-        served.adopt_first_policy(notes=settings.to_json())
-        self.host = served.service_context()
-        served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
+        grpc_org.adopt_first_policy(notes=settings.to_json())
+        self.host = grpc_org.service_context()
+        grpc_org.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
 
     def mint(self, **changed: Any) -> bytes:
         return self.issuer.mint(ASK.audience, **changed)
@@ -61,7 +61,7 @@ class JobEndpoint:
             f"Job {release} {token.decode()}",
             wire.RequestReleaseForJobRequest(**usual | changed),
         )
-        start_for_job(self.served.address, certificate_fingerprint(TLS.certificate), header, message)
+        start_for_job(self.org.address, certificate_fingerprint(TLS.certificate), header, message)
 
     def cases(self) -> list[CeremonyState]:
         with self.host.log() as (_, history):
@@ -70,8 +70,8 @@ class JobEndpoint:
 
 @pytest.fixture
 def endpoint(tmp_path: Path) -> Iterator[JobEndpoint]:
-    with GrpcOrg(str(tmp_path / "database"), founded=False) as served, issuing() as issuer:
-        yield JobEndpoint(served, issuer)
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as grpc_org, issuing() as issuer:
+        yield JobEndpoint(grpc_org, issuer)
 
 
 def test_a_job_request_is_made_on_behalf_of_the_tokens_user_with_the_token_as_evidence(
@@ -100,7 +100,7 @@ def test_repeating_a_job_request_creates_no_duplicate_while_it_is_open_or_approv
     with ThreadPoolExecutor(4) as threads:
         list(threads.map(endpoint.send, [endpoint.mint(jti=jti) for jti in "aabc"]))
     (ceremony_state,) = endpoint.cases()
-    endpoint.served.approve(ceremony_state.request)
+    endpoint.org.approve(ceremony_state.request)
     endpoint.send(endpoint.mint(jti="d"))
     assert [ceremony_state.is_committed for ceremony_state in endpoint.cases()] == [True]
 
@@ -108,7 +108,7 @@ def test_repeating_a_job_request_creates_no_duplicate_while_it_is_open_or_approv
 def test_a_replayed_token_does_not_reopen_a_rejected_request(endpoint: JobEndpoint) -> None:
     claims = endpoint.issuer.claims(ASK.audience, "1.0", now())
     endpoint.send(token := write_token(claims, rsa_key("first")))
-    endpoint.served.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
+    endpoint.org.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
     # A replay is recognized by the token's claims, even if its bytes differ.
     same_claims = write_token(dict(reversed(claims.items())), rsa_key("first"))
     assert same_claims != token
@@ -136,7 +136,7 @@ def test_an_expired_untrusted_or_mismatched_token_opens_no_request(
     endpoint: JobEndpoint, claims: dict[str, Any], sent: dict[str, Any], cause: str
 ) -> None:
     error = error_of(endpoint.send, endpoint.mint(**claims), **sent)
-    assert (error.code, error.facts, endpoint.served.state.open_ceremonies) == (
+    assert (error.code, error.facts, endpoint.org.state.open_ceremonies) == (
         "job.token",
         {"cause": cause},
         {},
@@ -152,8 +152,8 @@ def test_only_job_tokens_authorize_the_job_rpc_and_they_authorize_no_other_rpc(e
     header = (("authorization", f"Job widget@1.0 {endpoint.mint().decode()}"),)
     others = {method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
     for method in others - {"RequestReleaseForJob"}:
-        assert error_of(call_raw_rpc, endpoint.served, method, b"", header).code == "caller.token", method
-    assert error_of(call_raw_rpc, endpoint.served, "RequestReleaseForJob", b"").code == "caller.token"
+        assert error_of(call_raw_rpc, endpoint.org, method, b"", header).code == "caller.token", method
+    assert error_of(call_raw_rpc, endpoint.org, "RequestReleaseForJob", b"").code == "caller.token"
 
 
 def test_a_forged_token_is_refused_before_the_request_body_is_read(endpoint: JobEndpoint) -> None:
@@ -163,7 +163,7 @@ def test_a_forged_token_is_refused_before_the_request_body_is_read(endpoint: Job
         wait_for_event(over)
         yield from ()
 
-    call: Any = endpoint.served.channel().stream_unary(f"/{SERVICE}/RequestReleaseForJob")
+    call: Any = endpoint.org.channel().stream_unary(f"/{SERVICE}/RequestReleaseForJob")
     with pytest.raises(grpc.RpcError) as raised:
         call(never(), 30, (("authorization", f"Job widget@1.0 {forged.decode()}"),))
     over.set()
@@ -198,17 +198,15 @@ def test_job_requests_are_refused_unless_the_coordinator_has_the_listed_machine_
         (None, "job.closed"),
         (oidc_admission.OidcAdmission(endpoint.host, secret("x")).admit, "statement.signature"),
     ):
-        endpoint.served.job_admission = admit
+        endpoint.org.job_admission = admit
         with pytest.raises(QuorumsealError) as raised:
             endpoint.send(endpoint.mint())
         assert raised.value.code == code
 
 
 def change_policy(endpoint: JobEndpoint, **changes: Any) -> None:
-    proposal = endpoint.served.propose("alice bob", **changes)
-    endpoint.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(
-        MAX_WAIT_SECONDS
-    )
+    proposal = endpoint.org.propose("alice bob", **changes)
+    endpoint.org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
 
 
 def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(endpoint: JobEndpoint) -> None:
@@ -225,10 +223,10 @@ def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(en
 def test_a_request_is_not_resumed_if_the_new_policy_refuses_its_token(endpoint: JobEndpoint) -> None:
     endpoint.send(endpoint.mint())
     change_policy(
-        endpoint, notes=replace(require_readable(endpoint.served.state.settings), accounts=None).to_json()
+        endpoint, notes=replace(require_readable(endpoint.org.state.settings), accounts=None).to_json()
     )
     JobResumer(endpoint.host, secret("ci")).work()
-    assert not endpoint.served.state.open_ceremonies
+    assert not endpoint.org.state.open_ceremonies
 
 
 def test_resuming_a_job_request_is_retried_after_an_issuer_outage(
@@ -244,12 +242,12 @@ def test_resuming_a_job_request_is_retried_after_an_issuer_outage(
         patch.setattr("quorumseal.interop.job_request_checks.fetch_keys", fail)
         assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
-    assert len(endpoint.served.state.open_ceremonies) == 1
+    assert len(endpoint.org.state.open_ceremonies) == 1
 
 
 def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(endpoint: JobEndpoint) -> None:
     target = Target(name="widget-pypi", product="widget", files=("widget-{version}-*.whl",))
-    settings = replace(require_readable(endpoint.served.state.settings), targets=(target,))
+    settings = replace(require_readable(endpoint.org.state.settings), targets=(target,))
     change_policy(endpoint, notes=settings.to_json())
     assert (error_of(endpoint.send, endpoint.mint()).code, endpoint.cases()) == ("request.target_files", [])
 
@@ -258,7 +256,7 @@ def ask_for_ticket(endpoint: JobEndpoint, token: bytes) -> wire.RequestReleaseFo
     artifacts = [canonical_json(subject().to_json())]
     message = wire.RequestReleaseForJobRequest(artifacts=artifacts, evidence={"junit.xml": REPORT})
     header = ((AUTH_HEADER, f"Job widget@1.0 {token.decode()}"),)
-    answer = call_raw_rpc(endpoint.served, "RequestReleaseForJob", message.SerializeToString(), header)
+    answer = call_raw_rpc(endpoint.org, "RequestReleaseForJob", message.SerializeToString(), header)
     return wire.RequestReleaseForJobResponse.FromString(answer)
 
 
@@ -266,7 +264,7 @@ def test_a_token_that_is_in_the_log_gets_no_upload_ticket(endpoint: JobEndpoint)
     first, second = endpoint.mint(jti="first"), endpoint.mint(jti="second")
     assert ask_for_ticket(endpoint, first).upload_token
     assert ask_for_ticket(endpoint, first) == wire.RequestReleaseForJobResponse()
-    endpoint.served.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
+    endpoint.org.link("carol").submit(rejection("carol", endpoint.cases()[0].request, now(), ROLES), ())
     assert ask_for_ticket(endpoint, second).upload_token
     assert [ask_for_ticket(endpoint, token).upload_token for token in (first, second)] == ["", ""]
     rerun = ask_for_ticket(endpoint, endpoint.mint(jti="third"))
@@ -275,7 +273,7 @@ def test_a_token_that_is_in_the_log_gets_no_upload_ticket(endpoint: JobEndpoint)
 
 
 def test_a_ticket_can_only_upload_the_files_of_its_own_request(endpoint: JobEndpoint) -> None:
-    served, issued = endpoint.served, ask_for_ticket(endpoint, endpoint.mint())
+    grpc_org, issued = endpoint.org, ask_for_ticket(endpoint, endpoint.mint())
     ticket = ((AUTH_HEADER, issued.upload_token),)
 
     def put(request: str, content: bytes, header: tuple[tuple[str, str]] = ticket) -> None:
@@ -283,17 +281,17 @@ def test_a_ticket_can_only_upload_the_files_of_its_own_request(endpoint: JobEndp
         message = wire.PutArtifactRequest(
             request_digest=request, digest=f"sha256:{digest.hex()}", size=size, data=content
         )
-        call_raw_rpc(served, "PutArtifact", message.SerializeToString(), header)
+        call_raw_rpc(grpc_org, "PutArtifact", message.SerializeToString(), header)
 
     assert (
         error_of(put, issued.request_digest, GOOD, ((AUTH_HEADER, f"{issued.upload_token}x"),)).code
         == "caller.token"
     )
     put(issued.request_digest, GOOD)
-    assert served.link("alice").get_artifact(sha256(GOOD).digest(), 0).data == GOOD
-    other = served.submit_request("2.0")
+    assert grpc_org.link("alice").get_artifact(sha256(GOOD).digest(), 0).data == GOOD
+    other = grpc_org.submit_request("2.0")
     assert error_of(put, other.digest, b"2.0").code == "storage.not_allowed"
-    served.approve(other)
+    grpc_org.approve(other)
     assert error_of(put, other.digest, b"2.0").code == "storage.not_allowed"
     for method in {*METHODS} - {"PutArtifact"}:
-        assert error_of(call_raw_rpc, served, method, b"", ticket).code == "caller.token"
+        assert error_of(call_raw_rpc, grpc_org, method, b"", ticket).code == "caller.token"

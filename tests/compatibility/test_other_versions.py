@@ -58,19 +58,19 @@ def test_an_agent_home_from_a_newer_version_is_refused_and_left_unchanged(
 def test_an_agent_that_is_too_old_for_the_coordinator_is_told_to_upgrade(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with GrpcOrg(str(tmp_path / "database")) as served:
+    with GrpcOrg(str(tmp_path / "database")) as grpc_org:
         for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
-            assert call_raw_rpc(served, "GetPolicy", b"", (*token_of("dan"), *said))
+            assert call_raw_rpc(grpc_org, "GetPolicy", b"", (*token_of("dan"), *said))
         monkeypatch.setattr("coordinator.api.callers.MIN_MAJOR_VERSION", 2)
-        assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "caller.version"
-        error = error_of(served.link("dan").read_log, None, 0)
+        assert error_of(call_raw_rpc, grpc_org, "GetPolicy", b"").code == "caller.version"
+        error = error_of(grpc_org.link("dan").read_log, None, 0)
         told = explain_to_member(
             error
         )  # Any coordinator can send this error, so it must not offer a command.
         assert told.next_step == "Install the latest version from the same source as this one."
         assert not told.command
         monkeypatch.setattr("quorumseal.rpc.rpc_failover.VERSION", "2.0.0")
-        assert served.link("dan").read_log(None, 0).entries
+        assert grpc_org.link("dan").read_log(None, 0).entries
 
 
 def test_an_unsupported_python_version_exits_with_installation_advice() -> None:

@@ -17,7 +17,7 @@ def in_an_empty_directory(tmp_path_factory: pytest.TempPathFactory, monkeypatch:
 
 
 @pytest.fixture
-def served(tmp_path: Path) -> Iterator[GrpcOrg]:
+def grpc_org(tmp_path: Path) -> Iterator[GrpcOrg]:
     with GrpcOrg(str(tmp_path / "database")) as running:
         yield running
 

@@ -60,7 +60,7 @@ def shortened(rule: dict[str, Any]) -> dict[str, Any]:
     return rule | {"for": f"{max(1, number * {'s': 1, 'm': 60}[unit] // 60)}s"}
 
 
-class Site(ExitStack):
+class AlertHarness(ExitStack):
     """An organization whose coordinator serves metrics. Call ``watch`` to start Prometheus."""
 
     def __init__(self, team: ProcessOrg, request: pytest.FixtureRequest) -> None:
@@ -134,12 +134,12 @@ class Receiver(QuietHandler):
 
 
 @pytest.fixture
-def site(team: ProcessOrg, request: pytest.FixtureRequest) -> Iterator[Site]:
-    with Site(team, request) as created:
+def site(team: ProcessOrg, request: pytest.FixtureRequest) -> Iterator[AlertHarness]:
+    with AlertHarness(team, request) as created:
         yield created
 
 
-Fault: TypeAlias = Callable[[Site], Iterator[str]]
+Fault: TypeAlias = Callable[[AlertHarness], Iterator[str]]
 FAULTS: Final[dict[Fault, set[str]]] = {}
 
 
@@ -158,7 +158,7 @@ def fires(*names: str) -> Callable[[Fault], Fault]:
 
 
 @fires("Down", "StandbyMissing")
-def the_only_coordinator_stops(site: Site) -> Iterator[str]:
+def the_only_coordinator_stops(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.watch()
     team.stop()
@@ -168,7 +168,7 @@ def the_only_coordinator_stops(site: Site) -> Iterator[str]:
 
 
 @fires("StandbyMissing")
-def the_active_coordinator_stops_and_its_standby_takes_over(site: Site) -> Iterator[str]:
+def the_active_coordinator_stops_and_its_standby_takes_over(site: AlertHarness) -> Iterator[str]:
     team = site.create(f"--database {site.request.getfixturevalue('postgresql_url')}")
     copy = shutil.copytree(site.directory.path, team.computer("standby") / site.directory.path.name)
     site.targets.append(free_address())
@@ -183,7 +183,7 @@ def the_active_coordinator_stops_and_its_standby_takes_over(site: Site) -> Itera
 
 
 @fires("Fault")
-def a_file_replaces_the_publish_directory(site: Site) -> Iterator[str]:
+def a_file_replaces_the_publish_directory(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.watch()
     (published,) = site.settings.publish_to
@@ -197,7 +197,7 @@ def a_file_replaces_the_publish_directory(site: Site) -> Iterator[str]:
 
 
 @fires("ServiceFails")
-def the_webhook_receiver_stops(site: Site) -> Iterator[str]:
+def the_webhook_receiver_stops(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     with http_server(Receiver) as url:
         site.add_webhook(url)
@@ -207,7 +207,7 @@ def the_webhook_receiver_stops(site: Site) -> Iterator[str]:
 
 
 @fires("StatusFileLarge")
-def years_of_releases_fill_the_status_file(site: Site) -> Iterator[str]:
+def years_of_releases_fill_the_status_file(site: AlertHarness) -> Iterator[str]:
     """The releases are synthetic outcomes that a new log inherits. The size limit is the real one."""
     site.targets = [create_with_required_status(site.team)]
     site.team.stop()
@@ -218,7 +218,7 @@ def years_of_releases_fill_the_status_file(site: Site) -> Iterator[str]:
 
 
 @fires("WritesWait")
-def the_disk_hangs(site: Site) -> Iterator[str]:
+def the_disk_hangs(site: AlertHarness) -> Iterator[str]:
     """A lease on the high-water mark makes the kernel block the writer, for up to 45 seconds by default."""
     team = site.create()
     site.watch()
@@ -231,7 +231,7 @@ def the_disk_hangs(site: Site) -> Iterator[str]:
 
 
 @fires("Defect")
-def a_single_call_fails_with_an_internal_error(site: Site) -> Iterator[str]:
+def a_single_call_fails_with_an_internal_error(site: AlertHarness) -> Iterator[str]:
     """No bug is known, so an attachment in the database is replaced by a number, which no code expects."""
     team = site.create()
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --reason Faster. --yes")
@@ -244,7 +244,7 @@ def a_single_call_fails_with_an_internal_error(site: Site) -> Iterator[str]:
 
 
 @fires("LogShrank")
-def the_server_is_restored_from_an_old_snapshot(site: Site) -> Iterator[str]:
+def the_server_is_restored_from_an_old_snapshot(site: AlertHarness) -> Iterator[str]:
     """The snapshot includes the high-water mark, so the coordinator itself cannot notice the rollback."""
     team = site.create()
     team.stop()
@@ -260,7 +260,7 @@ def the_server_is_restored_from_an_old_snapshot(site: Site) -> Iterator[str]:
 
 
 @fires("BreakGlass")
-def someone_requests_an_emergency_release(site: Site) -> Iterator[str]:
+def someone_requests_an_emergency_release(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.watch()
     team.run("alice", f"break-glass widget@1.0 {team.build('1.0')} --reason 'Logins fail.' --yes")
@@ -270,7 +270,7 @@ def someone_requests_an_emergency_release(site: Site) -> Iterator[str]:
 
 
 @fires("CertificateEnds")
-def the_certificate_has_13_days_left(site: Site) -> Iterator[str]:
+def the_certificate_has_13_days_left(site: AlertHarness) -> Iterator[str]:
     site.create()
     site.watch()
     file, now = site.settings.tls_certificate, datetime.now(UTC)
@@ -287,7 +287,7 @@ def the_certificate_has_13_days_left(site: Site) -> Iterator[str]:
 
 
 @fires("NoBundle")
-def the_only_witness_is_offline_for_two_hours(site: Site) -> Iterator[str]:
+def the_only_witness_is_offline_for_two_hours(site: AlertHarness) -> Iterator[str]:
     """Alice is the only witness, and nothing of hers connects after her request."""
     team = site.create()
     policy = team.run("alice", "policy show --toml").out.replace(
@@ -305,7 +305,7 @@ def the_only_witness_is_offline_for_two_hours(site: Site) -> Iterator[str]:
 
 
 @fires("NoCosignature")
-def no_witness_connects_for_eight_days(site: Site) -> Iterator[str]:
+def no_witness_connects_for_eight_days(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.watch()
     skip_time(team, timedelta(days=8))
@@ -315,7 +315,7 @@ def no_witness_connects_for_eight_days(site: Site) -> Iterator[str]:
 
 
 @fires("Undelivered")
-def the_publisher_is_offline_for_two_hours(site: Site) -> Iterator[str]:
+def the_publisher_is_offline_for_two_hours(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.add_publisher()
     site.watch()
@@ -328,7 +328,7 @@ def the_publisher_is_offline_for_two_hours(site: Site) -> Iterator[str]:
 
 
 @fires("SlowApprovals")
-def the_approvers_take_60_hours(site: Site) -> Iterator[str]:
+def the_approvers_take_60_hours(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.watch()
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
@@ -339,7 +339,7 @@ def the_approvers_take_60_hours(site: Site) -> Iterator[str]:
 
 
 @fires("PolicyEnds")
-def nobody_renews_the_policy_for_310_days(site: Site) -> Iterator[str]:
+def nobody_renews_the_policy_for_310_days(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     site.watch()
     skip_time(team, timedelta(days=310))
@@ -351,7 +351,7 @@ def nobody_renews_the_policy_for_310_days(site: Site) -> Iterator[str]:
 
 
 @fires("LogRoom", "ArtifactRoom")
-def the_disk_is_nearly_full(site: Site) -> Iterator[str]:
+def the_disk_is_nearly_full(site: AlertHarness) -> Iterator[str]:
     """The data directory is a tmpfs in a mount namespace. It shrinks, because filling it would need RAM."""
     team, unshare = site.create(), ["unshare", "--map-root-user", "--mount"]
     if not shutil.which("unshare") or subprocess.run([*unshare, "true"], check=False).returncode:
@@ -377,7 +377,7 @@ def the_disk_is_nearly_full(site: Site) -> Iterator[str]:
 
 
 @fires("ArtifactStorage")
-def the_object_storage_stops(site: Site) -> Iterator[str]:
+def the_object_storage_stops(site: AlertHarness) -> Iterator[str]:
     team = site.create()
     team.environment |= CREDENTIALS
     with running_object_storage(team.computer("s3") / "data") as storage:
@@ -387,7 +387,7 @@ def the_object_storage_stops(site: Site) -> Iterator[str]:
 
 
 @fires("NotWithdrawn")
-def the_registry_refuses_to_withdraw_a_revoked_release(site: Site) -> Iterator[str]:
+def the_registry_refuses_to_withdraw_a_revoked_release(site: AlertHarness) -> Iterator[str]:
     """The publisher's commands are ``true`` and ``false``."""
     team = site.create()
     site.add_publisher('withdraw = ["false"]')
@@ -410,7 +410,7 @@ def test_every_shipped_alert_has_a_fault_that_fires_it() -> None:
 @pytest.mark.deep("alerts")
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
-def test_a_fault_fires_exactly_its_alerts(fault: Fault, site: Site) -> None:
+def test_a_fault_fires_exactly_its_alerts(fault: Fault, site: AlertHarness) -> None:
     steps = fault(site)
     diagnosis = next(steps)
     names, firing = "|".join(FAULTS[fault]), 'count by (alertname) (ALERTS{alertstate="firing"%s})'
@@ -442,7 +442,7 @@ def run_releases(team: ProcessOrg, numbers: range) -> None:
 @pytest.mark.deep("alerts")
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: Site) -> None:
+def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarness) -> None:
     """The working hours take a few minutes. The restart then skips a night of 16 hours without any agent.
 
     While the only coordinator restarts, the two alerts that report its absence are pending, as they must be.

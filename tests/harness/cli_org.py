@@ -68,13 +68,18 @@ class CliOrg:
 
     def __init__(
         self,
-        laptops: AgentFactory,
+        agent_factory: AgentFactory,
         directory: Path,
         patch: pytest.MonkeyPatch,
         capture: pytest.CaptureFixture[str],
     ) -> None:
-        self.laptops, self.directory, self._patch, self._capture = laptops, directory, patch, capture
-        self.link = laptops.link = PublishingTransport(laptops.org)
+        self.agent_factory, self.directory, self._patch, self._capture = (
+            agent_factory,
+            directory,
+            patch,
+            capture,
+        )
+        self.link = agent_factory.link = PublishingTransport(agent_factory.org)
         directory.mkdir()
         self.build(GOOD)
         patch.chdir(directory)
@@ -99,7 +104,7 @@ class CliOrg:
         keyboard = _Keyboard(list(typed), theirs)
         try:
             with self._patch.context() as patch:
-                patch.setenv("QUORUMSEAL_HOME", str(self.laptops.home(who).directory))
+                patch.setenv("QUORUMSEAL_HOME", str(self.agent_factory.home(who).directory))
                 patch.setattr("sys.stdin", keyboard)
                 answer = CommandResult(main(shlex.split(line)), *self._capture.readouterr())
         finally:

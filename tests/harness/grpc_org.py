@@ -199,13 +199,13 @@ def token_of(name: str, *, organization: str = "acme", at: datetime | None = Non
 
 
 def call_raw_rpc(
-    served: GrpcOrg, method: str, message: bytes, token: tuple[tuple[str, str], ...] | None = None
+    grpc_org: GrpcOrg, method: str, message: bytes, token: tuple[tuple[str, str], ...] | None = None
 ) -> bytes:
     """Send arbitrary bytes to an RPC method, as dan unless a token is given, and return the raw response.
 
     If the RPC fails, raise a ``QuorumsealError`` with the error code exactly as the coordinator sent it.
     """
-    call: Any = served.channel().unary_unary(f"/{SERVICE}/{method}")
+    call: Any = grpc_org.channel().unary_unary(f"/{SERVICE}/{method}")
     try:
         answer: bytes = call(message, 30, token_of("dan") if token is None else token)
     except grpc.RpcError as error:
@@ -229,14 +229,14 @@ def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Env
     return join_envelopes(sign_payload(payload, key) for key in keys.values())
 
 
-def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
+def open_silent_calls(grpc_org: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
     """Start RPCs by sending only their headers, and never send the request bodies."""
     over = threading.Event()
-    served.callback(over.set)
+    grpc_org.callback(over.set)
 
     def nothing() -> Iterator[bytes]:
         wait_for_event(over)
         yield from ()
 
-    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
+    calls: list[Any] = [grpc_org.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
     return [call.future(nothing(), metadata=token) for call in calls]

@@ -25,8 +25,8 @@ def people(
 ) -> Iterator[CliOrg]:
     """Yield signers whose agents read registries in this process instead of in a child process."""
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
-    with open_agent_factory(tmp_path) as laptops:
-        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
+    with open_agent_factory(tmp_path) as agent_factory:
+        yield CliOrg(agent_factory, tmp_path / "work", monkeypatch, capsys)
 
 
 @pytest.fixture

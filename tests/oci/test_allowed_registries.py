@@ -22,7 +22,7 @@ MANIFEST_REQUEST = "GET /v2/widget/manifests/1.0"
 
 
 def _allow(people: CliOrg, name: str, *prefixes: str) -> None:
-    home = people.laptops.home(name)
+    home = people.agent_factory.home(name)
     home.write_settings(replace(home.read_settings(), fetch=prefixes))
 
 

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def allow_registry(people: CliOrg, registry: FakeRegistry) -> None:
     for name in ("alice", "carol"):
-        home = people.laptops.home(name)
+        home = people.agent_factory.home(name)
         home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}",)))
 
 

@@ -7,7 +7,7 @@ from quorumseal.errors import ExitCode
 from tests.harness.process_org import CommandResult
 from tests.recovery.invariants import Invariant
 from tests.recovery.model import Commit, Expectation
-from tests.recovery.organization import CONSUMER, Organization, artifact_name, download_site
+from tests.recovery.organization import CONSUMER, RecoveryScenario, artifact_name, download_site
 
 _PROMISES: Final = {
     Expectation.VALID: (ExitCode.DONE, Invariant.HONEST_RELEASES_SURVIVE),
@@ -16,7 +16,7 @@ _PROMISES: Final = {
 }
 
 
-def check_consumers(organization: Organization) -> None:
+def check_consumers(organization: RecoveryScenario) -> None:
     """Verify all releases with the founding trust file, and with one that is issued now."""
     model = organization.model
     # The member who is most up to date learns the least from these commands, so lagging laptops still lag.
@@ -49,6 +49,6 @@ def check_consumers(organization: Organization) -> None:
         )
 
 
-def _verify(organization: Organization, release: Commit, options: str) -> CommandResult:
+def _verify(organization: RecoveryScenario, release: Commit, options: str) -> CommandResult:
     artifact = f"../{download_site(release.version)}/{artifact_name(release.version)}"
     return organization.attempt(CONSUMER, f"verify {artifact} --version {release.version} {options}")

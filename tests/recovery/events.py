@@ -8,18 +8,18 @@ from datetime import UTC, datetime, timedelta
 from tests.recovery import forgeries
 from tests.recovery.invariants import Invariant
 from tests.recovery.model import ROLES, Commit, Expectation, Member, ReviewedRequest, Theft, list_names
-from tests.recovery.organization import Organization
+from tests.recovery.organization import RecoveryScenario
 
 # Releases and revocations.
 
 
-def release(organization: Organization) -> None:
+def release(organization: RecoveryScenario) -> None:
     signers = organization.choose_quorum()
     organization.tell(f"{list_names(signers)} release a version.", "release")
     organization.release(signers)
 
 
-def release_despite_future_rejection(organization: Organization) -> None:
+def release_despite_future_rejection(organization: RecoveryScenario) -> None:
     """A rejection without a veto stays in the log whatever its date, and must not affect later recoveries."""
     rejecter = organization.story.choice(members_who_can_misdate(organization))
     colleague = next(
@@ -39,7 +39,7 @@ def release_despite_future_rejection(organization: Organization) -> None:
     organization.publish(version, signers)
 
 
-def members_who_can_misdate(organization: Organization) -> list[Member]:
+def members_who_can_misdate(organization: RecoveryScenario) -> list[Member]:
     """Return the members who have no veto, and whose role a colleague can fill."""
     model = organization.model
     return [
@@ -49,12 +49,12 @@ def members_who_can_misdate(organization: Organization) -> list[Member]:
     ]
 
 
-def revoke_release(organization: Organization) -> None:
+def revoke_release(organization: RecoveryScenario) -> None:
     revoked = organization.story.choice(organization.model.valid_releases)
     revoke(organization, revoked, organization.choose_quorum())
 
 
-def revoke(organization: Organization, revoked: Commit, signers: list[Member]) -> None:
+def revoke(organization: RecoveryScenario, revoked: Commit, signers: list[Member]) -> None:
     organization.tell(f"{list_names(signers)} revoke version {revoked.version}.", "revocation")
     organization.run(signers[0], f"revoke widget@{revoked.version} --reason vulnerable --yes")
     for approver in signers[1:]:
@@ -66,7 +66,7 @@ def revoke(organization: Organization, revoked: Commit, signers: list[Member]) -
 # Ordinary policy changes.
 
 
-def amend_policy(organization: Organization) -> None:
+def amend_policy(organization: RecoveryScenario) -> None:
     """Change the policy without removing a key, usually while a request is open."""
     model = organization.model
     if model.unfinished_request is None and model.can_release:
@@ -79,12 +79,12 @@ def amend_policy(organization: Organization) -> None:
     organization.change_policy(f"edit {_write_harmless_change(organization, drafter)}", root_quorum)
 
 
-def _write_harmless_change(organization: Organization, drafter: Member) -> str:
+def _write_harmless_change(organization: RecoveryScenario, drafter: Member) -> str:
     old = f'\nalice = ["{ROLES[0]}"'
     return organization.edit_policy_file(drafter, old, f'{old}, "team-{next(organization.numbers)}"')
 
 
-def rotate_key(organization: Organization) -> None:
+def rotate_key(organization: RecoveryScenario) -> None:
     model = organization.model
     member = model.theft.victim if model.theft else organization.story.choice(model.available)
     situation = "rotation after a theft" if model.theft else "rotation"
@@ -94,14 +94,14 @@ def rotate_key(organization: Organization) -> None:
     member.rotations += 1
 
 
-def remove_member(organization: Organization) -> None:
+def remove_member(organization: RecoveryScenario) -> None:
     member = organization.story.choice(organization.model.dispensable)
     organization.tell(f"{member.name} leaves the organization.", "departure")
     organization.change_policy(f"edit --remove {member.name}")
     organization.model.members.remove(member)
 
 
-def add_member(organization: Organization) -> None:
+def add_member(organization: RecoveryScenario) -> None:
     model, name = organization.model, f"newcomer{next(organization.numbers)}"
     role = min(ROLES, key=lambda role: sum(member.role == role for member in model.members))
     organization.tell(f"{name} joins the organization in the role {role}.", "newcomer")
@@ -114,7 +114,7 @@ def add_member(organization: Organization) -> None:
 # Thefts.
 
 
-def steal_laptop(organization: Organization) -> None:
+def steal_laptop(organization: RecoveryScenario) -> None:
     """A thief copies a laptop, and uses its key to approve a release."""
     model, story = organization.model, organization.story
     # Root members are the more interesting victims, so they are listed twice.
@@ -157,7 +157,7 @@ def _wait_for_next_second() -> datetime:
     return second
 
 
-def thief_proposes_policy(organization: Organization) -> None:
+def thief_proposes_policy(organization: RecoveryScenario) -> None:
     """The thief proposes a weaker policy, and waits for an honest member's unattended ``policy sign``."""
     model, theft = organization.model, _current_theft(organization)
     signer = organization.story.choice(
@@ -180,7 +180,7 @@ def thief_proposes_policy(organization: Organization) -> None:
     block_victim(organization)
 
 
-def thief_completes_proposal(organization: Organization) -> None:
+def thief_completes_proposal(organization: RecoveryScenario) -> None:
     """A blocked key still counts for the root, but completing an older proposal must not end its block."""
     model, theft = organization.model, _current_theft(organization)
     drafter = organization.story.choice(
@@ -195,7 +195,7 @@ def thief_completes_proposal(organization: Organization) -> None:
     organization.check_policy_adopted(drafter)
 
 
-def block_victim(organization: Organization) -> None:
+def block_victim(organization: RecoveryScenario) -> None:
     model, theft = organization.model, _current_theft(organization)
     blockers = organization.story.sample(
         [member for member in model.available if member is not theft.victim], 2
@@ -207,7 +207,7 @@ def block_victim(organization: Organization) -> None:
     model.record_block(theft.victim)
 
 
-def recover_from_theft(organization: Organization) -> None:
+def recover_from_theft(organization: RecoveryScenario) -> None:
     model, theft = organization.model, _current_theft(organization)
     victim = theft.victim
     if not victim.is_blocked:
@@ -247,7 +247,7 @@ def recover_from_theft(organization: Organization) -> None:
             _repeat_finished_request(organization, request)
 
 
-def _current_theft(organization: Organization) -> Theft:
+def _current_theft(organization: RecoveryScenario) -> Theft:
     assert organization.model.theft is not None
     return organization.model.theft
 
@@ -255,7 +255,7 @@ def _current_theft(organization: Organization) -> Theft:
 # Blocks.
 
 
-def collude(organization: Organization) -> None:
+def collude(organization: RecoveryScenario) -> None:
     """Two members outside the root block most or all of the root, which then removes them."""
     model, story = organization.model, organization.story
     colluders, root_quorum = story.sample(model.dispensable, 2), organization.choose_root_quorum()
@@ -280,7 +280,7 @@ def collude(organization: Organization) -> None:
         model.members.remove(colluder)
 
 
-def check_blocks(organization: Organization) -> None:
+def check_blocks(organization: RecoveryScenario) -> None:
     """Try each blocked key with a real command, and with a statement sent straight to the coordinator."""
     model = organization.model
     for member in [member for member in model.present if member.is_blocked]:
@@ -298,7 +298,7 @@ def check_blocks(organization: Organization) -> None:
 # Interrupted requests.
 
 
-def leave_request_open(organization: Organization) -> None:
+def leave_request_open(organization: RecoveryScenario) -> None:
     model = organization.model
     requester, reviewer, _ = organization.choose_quorum()
     organization.tell(
@@ -309,11 +309,11 @@ def leave_request_open(organization: Organization) -> None:
     model.unfinished_request = ReviewedRequest(version, requester, reviewer, model.policy_number)
 
 
-def can_continue(organization: Organization, request: ReviewedRequest) -> bool:
+def can_continue(organization: RecoveryScenario, request: ReviewedRequest) -> bool:
     return request.has_same_keys and {request.requester, request.reviewer} <= {*organization.model.available}
 
 
-def resume_request(organization: Organization) -> None:
+def resume_request(organization: RecoveryScenario) -> None:
     """Resume an interrupted request without a second review, end it, and then try to reuse the review."""
     model, story = organization.model, organization.story
     request = model.unfinished_request
@@ -354,7 +354,7 @@ def resume_request(organization: Organization) -> None:
     _repeat_finished_request(organization, request)
 
 
-def _repeat_finished_request(organization: Organization, request: ReviewedRequest) -> None:
+def _repeat_finished_request(organization: RecoveryScenario, request: ReviewedRequest) -> None:
     requester, reviewer, version = request.requester, request.reviewer, request.version
     error = forgeries.send_repeated_request(organization.machines.directory(requester.laptop), version)
     if error is not None:

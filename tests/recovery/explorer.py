@@ -11,12 +11,12 @@ from tests.recovery import events, restores
 from tests.recovery.consumers import check_consumers
 from tests.recovery.machines import open_machines
 from tests.recovery.model import ROOT_THRESHOLD
-from tests.recovery.organization import Organization
+from tests.recovery.organization import RecoveryScenario
 from tests.simulation.scenario import RandomScenario
 
 EVENTS_PER_HISTORY: Final = 10
 
-Event = Callable[[Organization], None]
+Event = Callable[[RecoveryScenario], None]
 
 
 def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Counter[str]:
@@ -33,7 +33,7 @@ def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Co
     story = RandomScenario(seed)
     try:
         with TemporaryDirectory() as directory, open_machines(Path(directory)) as machines:
-            _play(Organization(machines, story, trace))
+            _play(RecoveryScenario(machines, story, trace))
     except Exception as failure:
         failure.add_note(
             f"The history of seed {seed} up to the failure:\n"
@@ -44,7 +44,7 @@ def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Co
     return story.reached
 
 
-def _play(organization: Organization) -> None:
+def _play(organization: RecoveryScenario) -> None:
     model = organization.model
     organization.found()
     _play_event(organization, events.release)
@@ -59,13 +59,13 @@ def _play(organization: Organization) -> None:
     _play_event(organization, events.release)
 
 
-def _play_event(organization: Organization, event: Event) -> None:
+def _play_event(organization: RecoveryScenario, event: Event) -> None:
     event(organization)
     events.check_blocks(organization)
     check_consumers(organization)
 
 
-def _weigh_possible_events(organization: Organization) -> dict[Event, int]:
+def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
     """Return the events that can happen now. Those that need a rare situation get a higher weight."""
     model = organization.model
     theft, request = model.theft, model.unfinished_request

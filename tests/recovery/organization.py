@@ -49,7 +49,7 @@ def download_site(version: str) -> str:
     return f"downloads-{version}"
 
 
-class Organization:
+class RecoveryScenario:
     """The state of one history: the real machines, the model, and the source of random choices."""
 
     def __init__(self, machines: Machines, story: RandomScenario, trace: Callable[[str], None]) -> None:

@@ -10,19 +10,19 @@ from tests.recovery.events import revoke
 from tests.recovery.invariants import Invariant
 from tests.recovery.machines import OPERATOR
 from tests.recovery.model import Member, list_names
-from tests.recovery.organization import CONSUMER, Organization
+from tests.recovery.organization import CONSUMER, RecoveryScenario
 
 _POLL_SECONDS: Final = 0.5
 _MAX_WAIT_SECONDS: Final = 60
 
 
-def go_on_vacation(organization: Organization) -> None:
+def go_on_vacation(organization: RecoveryScenario) -> None:
     model = organization.model
     model.absent = organization.story.choice(members_who_can_be_away(organization))
     organization.tell(f"{model.absent.name} goes on vacation.", "vacation")
 
 
-def members_who_can_be_away(organization: Organization) -> list[Member]:
+def members_who_can_be_away(organization: RecoveryScenario) -> list[Member]:
     """Return the members whose absence neither stops releases nor delays a recovery."""
     model = organization.model
     victim = model.theft.victim if model.theft else None
@@ -34,7 +34,7 @@ def members_who_can_be_away(organization: Organization) -> list[Member]:
     ]
 
 
-def return_from_vacation(organization: Organization) -> None:
+def return_from_vacation(organization: RecoveryScenario) -> None:
     model = organization.model
     member, model.absent = model.absent, None
     assert member is not None
@@ -52,12 +52,12 @@ def return_from_vacation(organization: Organization) -> None:
             organization.run(member, f"request widget@{version} {artifact} --yes", promised_by=promise)
 
 
-def back_up(organization: Organization) -> None:
+def back_up(organization: RecoveryScenario) -> None:
     organization.tell("The operator makes a backup.", "backup")
     organization.back_up()
 
 
-def lose_database(organization: Organization) -> None:
+def lose_database(organization: RecoveryScenario) -> None:
     """The database and its high-water mark are lost, and the operator restores a stale backup and copies."""
     model, machines = organization.model, organization.machines
     consulted = _choose_consulted_members(organization)
@@ -94,7 +94,7 @@ def lose_database(organization: Organization) -> None:
             _continue_without(organization, *awaited)
 
 
-def _let_absent_member_get_ahead(organization: Organization) -> Literal["request", "revocation"] | None:
+def _let_absent_member_get_ahead(organization: RecoveryScenario) -> Literal["request", "revocation"] | None:
     """Sometimes add entries that only the absent member's laptop stores, and return their kind."""
     model, story = organization.model, organization.story
     absent = model.absent
@@ -111,7 +111,7 @@ def _let_absent_member_get_ahead(organization: Organization) -> Literal["request
     return "request"
 
 
-def _continue_without(organization: Organization, name: str) -> None:
+def _continue_without(organization: RecoveryScenario, name: str) -> None:
     organization.tell(f"The operator continues without {name}.", "restore --without")
     organization.run(OPERATOR, f"coordinator restore ../{CONSUMER}/status.json --without {name}")
     _wait_until(
@@ -120,7 +120,7 @@ def _continue_without(organization: Organization, name: str) -> None:
     )
 
 
-def _list_awaited(organization: Organization) -> set[str]:
+def _list_awaited(organization: RecoveryScenario) -> set[str]:
     return set(organization.run(OPERATOR, "coordinator restore --json").json["awaited"])
 
 
@@ -132,7 +132,7 @@ def _wait_until(condition: Callable[[], bool], violation: str) -> None:
         time.sleep(_POLL_SECONDS)
 
 
-def _restore_without_published_revocation(organization: Organization, command: str) -> None:
+def _restore_without_published_revocation(organization: RecoveryScenario, command: str) -> None:
     absent = organization.model.absent
     assert absent is not None
     answer = organization.attempt(OPERATOR, command)
@@ -146,7 +146,7 @@ def _restore_without_published_revocation(organization: Organization, command: s
     organization.run(OPERATOR, f"coordinator restore {_collect_copies(organization, [absent])}")
 
 
-def _start_new_log_in_place(organization: Organization, *, has_lost_entries: bool) -> None:
+def _start_new_log_in_place(organization: RecoveryScenario, *, has_lost_entries: bool) -> None:
     situation = "new log that drops an absent member's entries" if has_lost_entries else "new log"
     organization.tell("The operator proposes a new log instead of waiting.", situation)
     organization.machines.stop_coordinator()
@@ -158,7 +158,7 @@ def _start_new_log_in_place(organization: Organization, *, has_lost_entries: boo
     _check_new_log_adopted(organization, root_quorum[-1])
 
 
-def lose_coordinator(organization: Organization) -> None:
+def lose_coordinator(organization: RecoveryScenario) -> None:
     """The coordinator's machine, keys, and backups are lost, and the root starts a new log elsewhere."""
     model, machines = organization.model, organization.machines
     consulted = _choose_consulted_members(organization)
@@ -191,26 +191,26 @@ def lose_coordinator(organization: Organization) -> None:
     organization.back_up()
 
 
-def _check_new_log_adopted(organization: Organization, member: Member) -> None:
+def _check_new_log_adopted(organization: RecoveryScenario, member: Member) -> None:
     organization.check_policy_adopted(member)
     # No approval is renewed across logs, because the new log may have lost a veto.
     organization.model.unfinished_request = None
 
 
-def _follow_to_new_machine(organization: Organization, member: Member) -> None:
+def _follow_to_new_machine(organization: RecoveryScenario, member: Member) -> None:
     if member.join_line is not None:
         organization.run(member, f"join {member.join_line} --yes")
         member.join_line = None
 
 
-def _choose_consulted_members(organization: Organization) -> list[Member]:
+def _choose_consulted_members(organization: RecoveryScenario) -> list[Member]:
     """Return two members in random order. One has just read the log, and the other may be far behind."""
     consulted = organization.story.sample(organization.model.available, 2)
     organization.run(organization.story.choice(consulted), "list")
     return consulted
 
 
-def _collect_copies(organization: Organization, members: list[Member]) -> str:
+def _collect_copies(organization: RecoveryScenario, members: list[Member]) -> str:
     """Have members copy their logs while the coordinator is down, and return the files' names."""
     for member in members:
         organization.run(member.laptop, f"fetch --log {member.laptop}.transfer --to ../{OPERATOR}")

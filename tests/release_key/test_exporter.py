@@ -34,32 +34,30 @@ pytestmark = pytest.mark.slow
 WITHOUT_DAN = tuple(signer for signer in POLICY.signers if signer.name != "dan")
 
 
-class Site:
+class SignatureExporterHarness:
     """A coordinator whose signing host runs in this process."""
 
-    def __init__(self, served: GrpcOrg, directory: Path) -> None:
-        self.served, self.directory, self.key = served, directory, "release"
+    def __init__(self, grpc_org: GrpcOrg, directory: Path) -> None:
+        self.org, self.directory, self.key = grpc_org, directory, "release"
         self.bundle_writer, self.settings = (
-            BundleWriter(served.writer, [directory / "web"]),
+            BundleWriter(grpc_org.writer, [directory / "web"]),
             directory / "coordinator.toml",
         )
-        self.host = ServiceContext(served.writer, self.bundle_writer, self.settings)
+        self.host = ServiceContext(grpc_org.writer, self.bundle_writer, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
-        create_host_state(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
+        create_host_state(directory, replace(InMemoryOrg().trust, root=grpc_org.state.root.digest))
 
     def ask(self, _: Sequence[str], question: SignRequest) -> SignResponse:
         return handle_sign_request(question, self.directory, secret(self.key), at=now())
 
     def change(self, **changes: Any) -> None:
-        proposal = self.served.propose(**changes)
-        self.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(
-            MAX_WAIT_SECONDS
-        )
-        self.served.witness()
+        proposal = self.org.propose(**changes)
+        self.org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
+        self.org.witness()
 
     def release(self, by: str = "alice dan") -> Request:
-        asked = self.served.approve(self.served.submit_request(), by)
-        self.served.witness()
+        asked = self.org.approve(self.org.submit_request(), by)
+        self.org.witness()
         return asked
 
     def work(self) -> dict[str, bytes]:
@@ -78,22 +76,22 @@ class Site:
 
 
 @pytest.fixture
-def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SignatureExporterHarness]:
     monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
     monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_SYNC_WAIT_SECONDS", 0)
-    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
-        site = Site(served, tmp_path)
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org:
+        site = SignatureExporterHarness(grpc_org, tmp_path)
         monkeypatch.setattr(signature_exporter, "request_signatures", site.ask)
         site.change(release_keys=listing())
         yield site
 
 
-def test_a_revocation_withdraws_the_signatures(site: Site) -> None:
+def test_a_revocation_withdraws_the_signatures(site: SignatureExporterHarness) -> None:
     site.release()
     assert "SHA256SUMS.asc" in site.work()
-    asked = with_digest(replace(site.served.draft(), action=Action.REVOKE))
-    site.served.link("rita").submit(sign(asked, "rita"), ())
-    site.served.approve(asked)
+    asked = with_digest(replace(site.org.draft(), action=Action.REVOKE))
+    site.org.link("rita").submit(sign(asked, "rita"), ())
+    site.org.approve(asked)
     assert site.work() == {}
 
 
@@ -105,7 +103,7 @@ def test_a_revocation_withdraws_the_signatures(site: Site) -> None:
     ],
 )
 def test_signatures_are_withdrawn_when_an_approver_key_or_the_release_key_is_revoked(
-    site: Site, changes: dict[str, Any]
+    site: SignatureExporterHarness, changes: dict[str, Any]
 ) -> None:
     site.release()
     assert site.work()
@@ -114,7 +112,7 @@ def test_signatures_are_withdrawn_when_an_approver_key_or_the_release_key_is_rev
 
 
 def test_signatures_stay_after_an_approver_leaves_but_a_new_release_key_cannot_sign_again(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: SignatureExporterHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.release()
     signed = site.work()
@@ -127,7 +125,7 @@ def test_signatures_stay_after_an_approver_leaves_but_a_new_release_key_cannot_s
     assert (site.work(), site.troubles) == ({}, "")
 
 
-def test_a_new_release_key_signs_existing_valid_releases(site: Site) -> None:
+def test_a_new_release_key_signs_existing_valid_releases(site: SignatureExporterHarness) -> None:
     site.release()
     assert site.work()
     site.key = "release/p256"
@@ -136,21 +134,21 @@ def test_a_new_release_key_signs_existing_valid_releases(site: Site) -> None:
 
 
 def test_a_stale_status_is_refreshed_and_signing_waits_for_the_witnesses(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: SignatureExporterHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.release()
-    size = site.served.state.size
+    size = site.org.state.size
     with monkeypatch.context() as patch:
         patch.setattr(signature_exporter, "MAX_STATUS_AGE", timedelta(0))
-        assert (site.work(), site.served.state.size) == ({}, size + 1)
+        assert (site.work(), site.org.state.size) == ({}, size + 1)
     assert "cannot sign until the witnesses" in site.troubles
-    site.served.witness()
+    site.org.witness()
     assert site.work()
 
 
 @pytest.mark.parametrize("cut", [slice(0), slice(-1), slice(None, None, -1)])
 def test_nothing_is_published_from_a_response_with_a_missing_or_wrong_signature(
-    site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
+    site: SignatureExporterHarness, monkeypatch: pytest.MonkeyPatch, cut: slice
 ) -> None:
     monkeypatch.setattr(
         signature_exporter,
@@ -163,7 +161,7 @@ def test_nothing_is_published_from_a_response_with_a_missing_or_wrong_signature(
 
 
 def test_the_signing_command_of_a_product_overrides_the_default_and_a_missing_one_is_reported(
-    site: Site,
+    site: SignatureExporterHarness,
 ) -> None:
     site.settings.write_text('[release_key]\ncommand = ["usual"]\ngadget = ["own"]\n')
     found = [[*signing_protocol.read_command(site.settings, product)] for product in ("widget", "gadget")]
@@ -174,7 +172,9 @@ def test_the_signing_command_of_a_product_overrides_the_default_and_a_missing_on
     assert "coordinator.toml has no command" in site.troubles
 
 
-def test_the_service_runs_only_with_a_release_key_or_signatures_to_withdraw(site: Site) -> None:
+def test_the_service_runs_only_with_a_release_key_or_signatures_to_withdraw(
+    site: SignatureExporterHarness,
+) -> None:
     assert service._has_work(site.host)
     site.change(release_keys=())
     assert not service._has_work(site.host)

@@ -11,7 +11,7 @@ from tests.harness.cli_org import CliOrg
 
 
 @pytest.fixture
-def laptops(tmp_path: Path) -> Iterator[AgentFactory]:
+def agent_factory(tmp_path: Path) -> Iterator[AgentFactory]:
     with open_agent_factory(tmp_path) as opened:
         yield opened
 
@@ -24,5 +24,5 @@ def people(
     capsys: pytest.CaptureFixture[str],
 ) -> Iterator[CliOrg]:
     mark = request.node.get_closest_marker("policy")
-    with open_agent_factory(tmp_path, **(mark.kwargs if mark else {})) as laptops:
-        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
+    with open_agent_factory(tmp_path, **(mark.kwargs if mark else {})) as agent_factory:
+        yield CliOrg(agent_factory, tmp_path / "work", monkeypatch, capsys)

@@ -9,9 +9,9 @@ from tests.harness.waiting import MAX_WAIT_SECONDS
 
 
 def test_a_submission_by_one_thread_does_not_change_the_state_that_another_is_reading(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    context, asked = AgentContext(lambda: laptops.open("dan")), laptops.org.draft("dan")
+    context, asked = AgentContext(lambda: agent_factory.open("dan")), agent_factory.org.draft("dan")
     with context.log() as (state, history), ThreadPoolExecutor(1) as other:
         other.submit(lambda: context._agent.send(sign(asked, "dan"), ())).result(MAX_WAIT_SECONDS)
         assert (state.open_ceremonies, ceremonies_of(history, "widget", "1.0")) == ({}, [])

@@ -45,7 +45,7 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
         return found
 
     def measure(name: str, who: str, line: str) -> None:
-        people.laptops.synced(who)  # Catching up naturally depends on what has happened since.
+        people.agent_factory.synced(who)  # Catching up naturally depends on what has happened since.
         read.clear()
         people.run(who, line)
         counts[name] = len(read)
@@ -86,8 +86,8 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
 def count_reads_after(years: int, directory: Path, capture: pytest.CaptureFixture[str]) -> dict[str, int]:
     """Return the counts for an organization that revoked a key and then released for some years."""
     directory.mkdir()
-    with open_agent_factory(directory) as laptops, pytest.MonkeyPatch.context() as patch:
-        people = CliOrg(laptops, directory / "work", patch, capture)
+    with open_agent_factory(directory) as agent_factory, pytest.MonkeyPatch.context() as patch:
+        people = CliOrg(agent_factory, directory / "work", patch, capture)
         org = people.org
         agents = tuple(agent for agent in org.settings.agents if agent.name != "dan")
         org.change(

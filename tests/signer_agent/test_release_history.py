@@ -14,31 +14,35 @@ from tests.harness.keys import key
 with_either_index = pytest.mark.parametrize("is_old", [False, True], ids=["current index", "old index"])
 
 
-def sync_early(laptops: AgentFactory, is_old: bool) -> None:
+def sync_early(agent_factory: AgentFactory, is_old: bool) -> None:
     """Let alice read the log so far, possibly as a version that did not index keys and files."""
-    database = laptops.synced("alice").replica.database
+    database = agent_factory.synced("alice").replica.database
     if is_old:
         database.run("DELETE FROM labels WHERE label LIKE 'listing %' OR label LIKE 'file %'")
 
 
 @with_either_index
-def test_a_revocation_finds_every_version_that_shares_a_file(laptops: AgentFactory, is_old: bool) -> None:
-    org, shared = laptops.org, subject(content=b"shared")
+def test_a_revocation_finds_every_version_that_shares_a_file(
+    agent_factory: AgentFactory, is_old: bool
+) -> None:
+    org, shared = agent_factory.org, subject(content=b"shared")
     org.release("1", artifacts=(shared,))
     org.release("2")
-    sync_early(laptops, is_old)
+    sync_early(agent_factory, is_old)
     for version in "34":
         org.release(version, artifacts=(shared,))
-    found = find_shared_files(laptops.synced("alice"), org.draft("rita", "revoke", "4", artifacts=(shared,)))
+    found = find_shared_files(
+        agent_factory.synced("alice"), org.draft("rita", "revoke", "4", artifacts=(shared,))
+    )
     assert found == {"1": {shared.digest.sha256}, "3": {shared.digest.sha256}}
 
 
 @with_either_index
 @pytest.mark.parametrize("starts_log", [False, True])
 def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods(
-    laptops: AgentFactory, is_old: bool, starts_log: bool
+    agent_factory: AgentFactory, is_old: bool, starts_log: bool
 ) -> None:
-    org = laptops.org
+    org = agent_factory.org
     signers, settings = org.state.policy.signers, org.settings
     without_dan = {
         "signers": tuple(signer for signer in signers if signer.name != "dan"),
@@ -49,14 +53,14 @@ def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods
     org.release("2", by="alice dan")
     org.change("alice bob", None, **without_dan)
     org.release("3")
-    sync_early(laptops, is_old)
+    sync_early(agent_factory, is_old)
     if starts_log:
-        laptops.link.start_new_log()
+        agent_factory.link.start_new_log()
     org.change(signers=signers, notes=settings.to_json())
     org.release("4", by="alice dan")
     org.change("alice bob", None, **without_dan)
     org.release("5")
     org.change(revoked_keys=(stolen,))
-    agent = laptops.synced("alice")
+    agent = agent_factory.synced("alice")
     scanned = [version for version in "12345" if find_invalidated(agent, ReleaseId("widget", version))]
     assert [ceremony.request.version for ceremony in find_all_invalidated(agent)] == scanned == ["2", "4"]

@@ -31,7 +31,7 @@ from tests.simulation.oracle.history import (
 from tests.simulation.oracle.org_lifetime import judge_forgery, judge_release, judge_status
 from tests.simulation.oracle.signatures import Algorithm, Verdicts
 from tests.simulation.org_lifetime import (
-    OrgLifetime,
+    RandomLifetime,
     Snapshot,
     numbers_of,
     root_of,
@@ -45,7 +45,7 @@ THIEVES: Final = ("mallory", "oscar", "trudy")
 
 
 def play(story: RandomScenario) -> None:
-    years = OrgLifetime(story)
+    years = RandomLifetime(story)
     for _ in range(story.randint(8, 16)):
         years.step()
         told = len(story.lines)
@@ -60,7 +60,7 @@ class VerificationAttempt:
     broken: Algorithm | None = None
     """The signature algorithm that the attackers can forge, if any."""
 
-    def __init__(self, years: OrgLifetime) -> None:
+    def __init__(self, years: RandomLifetime) -> None:
         self.years, self.story = years, years.story
         story, eras = years.story, list(years.governance)
         self.stolen = sorted([*years.gone, *story.sample(sorted(years.era.team), story.choice((0, 1, 2, 2)))])

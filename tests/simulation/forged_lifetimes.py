@@ -18,12 +18,12 @@ from tests.simulation.hybrid_keys import Forger, HybridLog, KeyMix, Substitute
 from tests.simulation.oracle.forged_lifetime import judge_tampered_status, judge_trust_update
 from tests.simulation.oracle.history import SEATS, PolicyPeriod
 from tests.simulation.oracle.signatures import Algorithm
-from tests.simulation.org_lifetime import OrgLifetime, write_ceremony
+from tests.simulation.org_lifetime import RandomLifetime, write_ceremony
 from tests.simulation.scenario import RandomScenario, in_words
 
 
 def play(story: RandomScenario, algorithm: Algorithm, keys: KeyMix) -> None:
-    years = OrgLifetime(story, keys)
+    years = RandomLifetime(story, keys)
     for _ in range(story.randint(6, 10)):
         years.step()
         told = len(story.lines)
@@ -35,7 +35,7 @@ def play(story: RandomScenario, algorithm: Algorithm, keys: KeyMix) -> None:
 class ForgerAttempt(VerificationAttempt):
     """One consumer's verification or trust update, under attack by a forger."""
 
-    def __init__(self, years: OrgLifetime, algorithm: Algorithm) -> None:
+    def __init__(self, years: RandomLifetime, algorithm: Algorithm) -> None:
         super().__init__(years)
         self.broken = self.algorithm = algorithm
         self.substitute = self.story.choice(list(Substitute))

@@ -59,7 +59,7 @@ class Snapshot(Frozen):
     cosigners: frozenset[str]
 
 
-class OrgLifetime:
+class RandomLifetime:
     """One team's history. A single witness checks the log, and honest laptops that are online cosign it."""
 
     def __init__(self, story: RandomScenario, keys: KeyMix = KeyMix.CLASSICAL) -> None:

@@ -42,15 +42,15 @@ def test_a_bundle_is_published_during_a_timestamp_outage_and_the_later_timestamp
     real.status, web = 503, tmp_path / "web"
     with (
         real.serving() as url,
-        GrpcOrg(str(tmp_path / "log.sqlite")) as served,
-        closing(BundleWriter(served.writer, [web])) as bundle_writer,
+        GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org,
+        closing(BundleWriter(grpc_org.writer, [web])) as bundle_writer,
     ):
         settings.write_text(f'[timestamps]\nurl = "{url}"\nroot = "root.pem"')
         bundle_writer.start()
-        host = ServiceContext(served.writer, bundle_writer, settings)
+        host = ServiceContext(grpc_org.writer, bundle_writer, settings)
         (service,) = start_services({"timestamps": SERVICES["timestamps"]}, host, stop)
-        asked = served.approve(served.submit_request())
-        served.witness()
+        asked = grpc_org.approve(grpc_org.submit_request())
+        grpc_org.witness()
         eventually(bundle_writer.obstacles)
         published = host.published(asked.digest)
         assert published.places

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.windows.wine import MixedOrg, Wine
+from tests.harness.process_org import ProcessOrg
+from tests.windows.wine import Wine, org_with_windows_user
 
 
 @pytest.fixture(scope="session")
@@ -40,9 +41,9 @@ def wine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Wine]:
 
 
 @pytest.fixture(scope="module")
-def org(wine: Wine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[MixedOrg]:
+def org(wine: Wine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessOrg]:
     """Yield an organization that Bob has joined from Windows. Everybody else has Linux."""
-    with closing(MixedOrg(tmp_path_factory.mktemp("team"), wine)) as mixed:
+    with closing(org_with_windows_user(tmp_path_factory.mktemp("team"), wine)) as mixed:
         # Bob is first, so that a failure of his is reported before the others wait for him.
         mixed.create_organization({"bob": "security", "alice": "engineering", "carol": "release"})
         yield mixed

@@ -17,22 +17,22 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.command_table import COMMANDS
-from tests.harness.process_org import MAX_COMMAND_SECONDS, OPERATOR
+from tests.harness.process_org import MAX_COMMAND_SECONDS, OPERATOR, ProcessOrg
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 from tests.keys.ssh import make_key, run, running_agent
 from tests.signer_agent.inspection.releases import junit, package
-from tests.windows.wine import GUEST, MixedOrg, Wine, agent_pipe, windows_path
+from tests.windows.wine import GUEST, Wine, agent_pipe, org_with_windows_user, windows_path
 
 pytestmark = pytest.mark.slow
 
 
-def run_all(org: MixedOrg, *lines: str) -> dict[str, tuple[int, str]]:
+def run_all(org: ProcessOrg, *lines: str) -> dict[str, tuple[int, str]]:
     """Run commands in one process on Bob's computer, and return their exit codes and outputs."""
     results = org.finish(org.spawn_python("bob", windows_path(GUEST / "commands.py"), *lines)).json
     return {line: (code, text) for line, (code, text) in results.items()}
 
 
-def test_a_windows_user_requests_approves_fetches_and_verifies(org: MixedOrg) -> None:
+def test_a_windows_user_requests_approves_fetches_and_verifies(org: ProcessOrg) -> None:
     org.release("1.0", by="bob", approvers="alice bob carol")
     assert org.state("1.0") == "approved"
     fetched = org.run("bob", "fetch widget@1.0 --to 'my releases'")
@@ -44,7 +44,7 @@ def test_a_windows_user_requests_approves_fetches_and_verifies(org: MixedOrg) ->
     assert org.finish(org.spawn_python("bob", "-c", pasted)).out.startswith("✓")
 
 
-def test_a_windows_user_sees_the_same_findings_and_rejects(org: MixedOrg) -> None:
+def test_a_windows_user_sees_the_same_findings_and_rejects(org: ProcessOrg) -> None:
     for name in ("alice", "bob", "carol"):
         (org.computer(name) / "widget-2.0.tgz").write_bytes(package("2.0", postinstall="node setup.js"))
     (org.computer("alice") / "tests.xml").write_bytes(junit(3, "rejects an expired certificate"))
@@ -61,7 +61,7 @@ def test_a_windows_user_sees_the_same_findings_and_rejects(org: MixedOrg) -> Non
     assert "Später, wegen 安全." in org.run("alice", "show widget@2.0", exit_code=None).text
 
 
-def test_no_command_ends_in_a_traceback(org: MixedOrg) -> None:
+def test_no_command_ends_in_a_traceback(org: ProcessOrg) -> None:
     org.release("3.0")
     working = [
         "list",
@@ -109,7 +109,7 @@ def restoring(file: Path) -> Iterator[Path]:
         file.chmod(mode)
 
 
-def test_the_publisher_and_a_coordinators_doctor_say_that_they_need_unix(org: MixedOrg) -> None:
+def test_the_publisher_and_a_coordinators_doctor_say_that_they_need_unix(org: ProcessOrg) -> None:
     with restoring(org.computer("bob") / ".quorumseal/agent.toml") as settings:
         settings.write_text(f'{settings.read_text()}\n[publish.widget]\ncommand = ["upload"]\n')
         results = run_all(org, "agent run", "doctor", "doctor --data-dir .")
@@ -117,7 +117,7 @@ def test_the_publisher_and_a_coordinators_doctor_say_that_they_need_unix(org: Mi
     assert all("is not available on Windows" in text for _, text in results.values())
 
 
-def test_the_agent_home_and_its_keys_are_private_and_movable(org: MixedOrg) -> None:
+def test_the_agent_home_and_its_keys_are_private_and_movable(org: ProcessOrg) -> None:
     """Wine converts an ACL to permission bits, so the bits show which ACL was requested."""
     home = org.computer("bob") / ".quorumseal"
     assert len(keys := [*home.glob("*.key")]) == 2
@@ -125,7 +125,7 @@ def test_the_agent_home_and_its_keys_are_private_and_movable(org: MixedOrg) -> N
     assert ".quorumseal" not in (home / "agent.toml").read_text()
 
 
-def test_a_key_file_that_other_users_can_read_is_refused(org: MixedOrg) -> None:
+def test_a_key_file_that_other_users_can_read_is_refused(org: ProcessOrg) -> None:
     with restoring(org.computer("bob") / ".quorumseal/agent.key") as key:
         key.chmod(0o644)
         refused = org.run("bob", "doctor", exit_code=3)
@@ -139,14 +139,14 @@ def wait_for_change(file: Path, before: bytes = b"") -> bytes:
     return file.read_bytes()
 
 
-def start_agent(org: MixedOrg, stop_signal: str) -> subprocess.Popen[str]:
+def start_agent(org: ProcessOrg, stop_signal: str) -> subprocess.Popen[str]:
     agent = org.spawn_python("bob", windows_path(GUEST / "stop_agent.py"), stop_signal)
     assert agent.stdout is not None
     assert "is following the log" in agent.stdout.readline()
     return agent
 
 
-def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: MixedOrg) -> None:
+def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: ProcessOrg) -> None:
     org.release("4.0", approvers="bob")
     agent = start_agent(org, "SIGINT")
     cosigned = org.computer("bob") / ".quorumseal/cosigned"
@@ -160,7 +160,7 @@ def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: MixedOrg) -> No
     assert org.finish(start_agent(org, "SIGBREAK")).err == ""
 
 
-def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None:
+def test_artifacts_that_are_named_like_programs_never_run(org: ProcessOrg) -> None:
     bob, names = org.computer("bob"), ["less.exe", "git.exe", "notepad.exe", "editor.exe", "python.exe"]
     source = 'package main\nimport "os"\nfunc main() { os.WriteFile("it-ran", nil, 0o644) }\n'
     (bob / "main.go").write_text(source)
@@ -171,14 +171,14 @@ def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None
     org.run("alice", f"request widget@5.0 {' '.join(names)} --no-approve --yes")
 
     assert "[review.diff]" in org.run("bob", "review widget@5.0 --source HEAD", exit_code=3).text
-    org.windows_environment = {"EDITOR": "editor", "PAGER": "less"}
+    org.environment = {"EDITOR": "editor", "PAGER": "less"}
     try:
         assert org.run("bob", "policy edit", exit_code=2).text.count("[usage.editor]")
         with closing(Terminal(org, "-m", "quorumseal", "review", "widget@5.0", "--diff")) as terminal:
             terminal.read_until("less.exe")
             terminal.finish()
     finally:
-        org.windows_environment = {}
+        org.environment = {}
     assert not (bob / "it-ran").exists()
 
     # Without the protection, Windows would have run the file.
@@ -191,7 +191,7 @@ def test_artifacts_that_are_named_like_programs_never_run(org: MixedOrg) -> None
 class Terminal:
     """A Python process of Bob's that runs in Wine's console, which is attached to a pseudoterminal."""
 
-    def __init__(self, org: MixedOrg, *arguments: str, machine: str = "bob") -> None:
+    def __init__(self, org: ProcessOrg, *arguments: str, machine: str = "bob") -> None:
         self._ours, theirs = pty.openpty()
         tty.setraw(theirs)  # Wine does this only when it first reads, and would miss an earlier Enter.
         self.shown = b""
@@ -241,14 +241,17 @@ while not msvcrt.kbhit():
     time.sleep(0.1)
 sys.exit(10 + is_confirmed("sign") + 2 * is_confirmed("repeat"))
 """
-    with closing(MixedOrg(tmp_path, wine)) as org, closing(Terminal(org, "-c", script)) as terminal:
+    with (
+        closing(org_with_windows_user(tmp_path, wine)) as org,
+        closing(Terminal(org, "-c", script)) as terminal,
+    ):
         for shown, typed in ("Ready?", ""), ("Working", "yes"), ("to sign", "no"), ("to repeat", "yes"):
             terminal.read_until(shown)
             terminal.type(typed)
         assert terminal.finish() == 12
 
 
-def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: MixedOrg) -> None:
+def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: ProcessOrg) -> None:
     invitation = org.run(OPERATOR, "coordinator invite bobby --json").json["invitation"]
     joining = f"-m quorumseal join {invitation} --new-key --no-at-login --yes".split()
     with closing(Terminal(org, *joining, machine="bobby")) as terminal:
@@ -261,7 +264,7 @@ def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: MixedOrg) -> No
     run("openssl", "pkey", "-in", key, "-passin", "pass:größtes-Geheimnis", "-noout")
 
 
-def test_join_starts_the_agent_now_and_at_login(org: MixedOrg) -> None:
+def test_join_starts_the_agent_now_and_at_login(org: ProcessOrg, wine: Wine) -> None:
     invitation = org.run(OPERATOR, "coordinator invite bob-auditor --auditor --json").json["invitation"]
     joining = org.spawn("bob-auditor", f"join {invitation} --at-login --yes")
     assert joining.stdout is not None
@@ -272,14 +275,14 @@ def test_join_starts_the_agent_now_and_at_login(org: MixedOrg) -> None:
     query = ["wine", "reg", "query", r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run", "/v", value[1]]
     try:
         listed = subprocess.run(
-            query, env=org.wine.environment, input="", capture_output=True, text=True, check=True
+            query, env=wine.environment, input="", capture_output=True, text=True, check=True
         )
         assert 'pythonw.exe" -P -m quorumseal agent run --home Z:' in listed.stdout
         log = org.computer("bob-auditor") / ".quorumseal/agent.log"
         assert b"is following the log" in wait_for_change(log)
     finally:
         stop = ["wine", "taskkill", "/f", "/im", "pythonw.exe"]  # This sees only the test's own Wine prefix.
-        subprocess.run(stop, env=org.wine.environment, input=b"", capture_output=True, check=False)
+        subprocess.run(stop, env=wine.environment, input=b"", capture_output=True, check=False)
 
 
 def test_a_key_in_the_ssh_agent_joins_and_approves(
@@ -288,7 +291,7 @@ def test_a_key_in_the_ssh_agent_joins_and_approves(
     with (
         running_agent(monkeypatch) as keys,
         agent_pipe(wine) as requests,
-        closing(MixedOrg(tmp_path, wine)) as org,
+        closing(org_with_windows_user(tmp_path, wine)) as org,
     ):
         run("ssh-add", "-q", make_key(keys / "key"))
         plan = "--product widget --signer alice=engineering --signer bob=security"

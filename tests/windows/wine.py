@@ -7,7 +7,6 @@ has no working ``icacls``. The scripts in ``guest`` run inside Wine.
 
 import os
 import re
-import shlex
 import socket
 import subprocess
 import threading
@@ -66,25 +65,17 @@ class Wine:
         return out
 
 
-class MixedOrg(ProcessOrg):
-    """An organization in which the computers whose names start with ``bob`` run Windows."""
+def org_with_windows_user(directory: Path, wine: Wine) -> ProcessOrg:
+    """Return a ``ProcessOrg`` in which the computers whose names start with ``bob`` run Windows."""
 
-    def __init__(self, directory: Path, wine: Wine) -> None:
-        super().__init__(directory)
-        self.wine = wine
-        self.windows_environment: dict[str, str] = {}
+    def start(*arguments: str, cwd: Path, env: dict[str, str], **options: Any) -> subprocess.Popen[str]:
+        variables = {"QUORUMSEAL_HOME": windows_path(cwd / ".quorumseal"), **env}
+        return wine.spawn(*arguments, cwd=cwd, env=variables, **options)
 
-    def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
-        if not machine.startswith("bob"):
-            return super().spawn(machine, line, **options)
-        return self.spawn_python(machine, "-m", "quorumseal", *shlex.split(line), **options)
-
-    def spawn_python(self, machine: str, *arguments: str, **options: Any) -> subprocess.Popen[str]:
-        """Start Windows CPython in a computer's directory, with that computer's agent home directory."""
-        directory = self.computer(machine)
-        variables = {"QUORUMSEAL_HOME": windows_path(directory / ".quorumseal"), **self.windows_environment}
-        self._started.append(process := self.wine.spawn(*arguments, cwd=directory, env=variables, **options))
-        return process
+    org = ProcessOrg(directory)
+    org.forks = True
+    org.interpreters["bob"] = start
+    return org
 
 
 @contextmanager

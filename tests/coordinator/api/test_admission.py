@@ -28,39 +28,41 @@ from tests.harness.waiting import eventually
 @pytest.fixture
 def without_log(tmp_path: Path) -> Iterator[GrpcOrg]:
     """A coordinator that has no log yet."""
-    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
-        yield served
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as grpc_org:
+        yield grpc_org
 
 
-def wait_for_log(served: GrpcOrg) -> bytes:
-    state = served.state
+def wait_for_log(grpc_org: GrpcOrg) -> bytes:
+    state = grpc_org.state
     return wire.ReadLogRequest(
         origin=state.policy.log.origin, start_index=state.size, max_wait=write_duration(MAX_WAIT_SECONDS)
     ).SerializeToString()
 
 
-def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: GrpcOrg) -> None:
+def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(grpc_org: GrpcOrg) -> None:
     statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
     message = wire.SubmitStatementRequest(statement=statement).SerializeToString()
-    assert error_of(call_raw_rpc, served, "SubmitStatement", message).code == "limit.size"
-    assert not served.state.open_ceremonies
+    assert error_of(call_raw_rpc, grpc_org, "SubmitStatement", message).code == "limit.size"
+    assert not grpc_org.state.open_ceremonies
 
 
-def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:
+def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(grpc_org: GrpcOrg) -> None:
     message = wire.GetBundleRequest(request_digest="\0").SerializeToString()
-    assert error_of(call_raw_rpc, served, "GetBundle", message).code == "format.malformed"
+    assert error_of(call_raw_rpc, grpc_org, "GetBundle", message).code == "format.malformed"
 
 
 @pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, -0.5])
-def test_an_rpc_with_an_invalid_wait_time_does_not_reach_its_handler(served: GrpcOrg, seconds: float) -> None:
-    handler = served.handlers["echo"] = Mock(return_value=b"")
+def test_an_rpc_with_an_invalid_wait_time_does_not_reach_its_handler(
+    grpc_org: GrpcOrg, seconds: float
+) -> None:
+    handler = grpc_org.handlers["echo"] = Mock(return_value=b"")
     message = wire.CallAddOnRequest(add_on="echo", max_wait=write_duration(seconds)).SerializeToString()
-    assert error_of(call_raw_rpc, served, "CallAddOn", message).code == "message.malformed"
+    assert error_of(call_raw_rpc, grpc_org, "CallAddOn", message).code == "message.malformed"
     handler.assert_not_called()
 
 
-def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> None:
-    call: Any = served.channel().stream_unary(f"/{SERVICE}/SubmitStatement")
+def test_a_call_without_a_message_is_refused_as_malformed(grpc_org: GrpcOrg) -> None:
+    call: Any = grpc_org.channel().stream_unary(f"/{SERVICE}/SubmitStatement")
     assert call.future(iter(()), metadata=token_of("dan")).details().startswith("message.malformed: ")
 
 
@@ -89,49 +91,49 @@ def test_no_ci_job_is_admitted_before_the_organization_is_created(without_log: G
 
 
 def test_a_job_whose_version_is_too_old_is_not_admitted(
-    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    admit = served.job_admission = AsyncMock()
+    admit = grpc_org.job_admission = AsyncMock()
     monkeypatch.setattr("coordinator.api.callers.MIN_MAJOR_VERSION", 2)
-    assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"").code == "caller.version"
+    assert error_of(call_raw_rpc, grpc_org, "RequestReleaseForJob", b"").code == "caller.version"
     admit.assert_not_called()
 
 
 def test_all_members_together_cannot_exceed_the_limit_on_calls(tmp_path: Path) -> None:
-    with GrpcOrg(str(tmp_path / "database"), calls=2, drain_seconds=0) as served:
-        silent = [open_silent_calls(served, 1, token_of(name)) for name in ("alice", "bob")]
-        eventually(lambda: served.api.calls_in_progress == len(silent))
-        assert error_of(call_raw_rpc, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
+    with GrpcOrg(str(tmp_path / "database"), calls=2, drain_seconds=0) as grpc_org:
+        silent = [open_silent_calls(grpc_org, 1, token_of(name)) for name in ("alice", "bob")]
+        eventually(lambda: grpc_org.api.calls_in_progress == len(silent))
+        assert error_of(call_raw_rpc, grpc_org, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
 
 
 @pytest.mark.parametrize("name", ["dan", "carol"], ids=["signer", "root member"])
-def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: GrpcOrg, name: str) -> None:
-    served.block(name, "alice")
+def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(grpc_org: GrpcOrg, name: str) -> None:
+    grpc_org.block(name, "alice")
     with ThreadPoolExecutor() as pool:
-        answer = pool.submit(call_raw_rpc, served, "ReadLog", wait_for_log(served), token_of(name))
-        eventually(lambda: served.api._servicer.pages._waiting)
-        served.block(name, "bob")  # This entry completes the block, and it also wakes the call.
+        answer = pool.submit(call_raw_rpc, grpc_org, "ReadLog", wait_for_log(grpc_org), token_of(name))
+        eventually(lambda: grpc_org.api._servicer.pages._waiting)
+        grpc_org.block(name, "bob")  # This entry completes the block, and it also wakes the call.
         assert error_of(answer.result).code == "caller.unknown"
 
 
-def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(served: GrpcOrg) -> None:
-    assert call_raw_rpc(served, "GetPolicy", b"")
-    served.writer.close()
-    assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "coordinator.standby"
+def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(grpc_org: GrpcOrg) -> None:
+    assert call_raw_rpc(grpc_org, "GetPolicy", b"")
+    grpc_org.writer.close()
+    assert error_of(call_raw_rpc, grpc_org, "GetPolicy", b"").code == "coordinator.standby"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["ReadLog", "CallAddOn"])
 def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
-    served: GrpcOrg, method: str
+    grpc_org: GrpcOrg, method: str
 ) -> None:
-    served.handlers["silent"] = lambda _: Future()
+    grpc_org.handlers["silent"] = lambda _: Future()
     wait_for_add_on = wire.CallAddOnRequest(add_on="silent", max_wait=write_duration(MAX_WAIT_SECONDS))
-    message = wait_for_log(served) if method == "ReadLog" else wait_for_add_on.SerializeToString()
+    message = wait_for_log(grpc_org) if method == "ReadLog" else wait_for_add_on.SerializeToString()
     with ThreadPoolExecutor() as pool:
-        answer = pool.submit(call_raw_rpc, served, method, message)
-        eventually(lambda: served.api.calls_in_progress)
-        served.writer.close()
+        answer = pool.submit(call_raw_rpc, grpc_org, method, message)
+        eventually(lambda: grpc_org.api.calls_in_progress)
+        grpc_org.writer.close()
         assert error_of(answer.result).code == "coordinator.standby"
 
 
@@ -140,12 +142,12 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
 ) -> None:
     """The caller may be a new member whom the next coordinator knows, so the error must not be final."""
     with (
-        GrpcOrg(str(tmp_path / "database"), auth_failure_seconds=600) as served,
+        GrpcOrg(str(tmp_path / "database"), auth_failure_seconds=600) as grpc_org,
         ThreadPoolExecutor() as pool,
     ):
-        answer = pool.submit(call_raw_rpc, served, "GetPolicy", b"", token_of("erin"))
-        eventually(lambda: served.api._dispatcher._delayed)
-        served.api.close()
+        answer = pool.submit(call_raw_rpc, grpc_org, "GetPolicy", b"", token_of("erin"))
+        eventually(lambda: grpc_org.api._dispatcher._delayed)
+        grpc_org.api.close()
         assert error_of(answer.result).code == "coordinator.closing"
 
 

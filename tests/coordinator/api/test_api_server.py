@@ -34,32 +34,32 @@ def test_a_standby_refuses_rpcs_until_the_writer_stops_and_then_serves_them(post
             )
 
 
-def test_shutdown_ends_waiting_rpcs_with_a_closing_error(served: GrpcOrg) -> None:
-    transport, state = served.link("dan"), served.state
+def test_shutdown_ends_waiting_rpcs_with_a_closing_error(grpc_org: GrpcOrg) -> None:
+    transport, state = grpc_org.link("dan"), grpc_org.state
     with ThreadPoolExecutor() as pool:
         page = pool.submit(transport.read_log, state.policy.log.origin, state.size, wait_seconds=60)
-        eventually(lambda: served.api.calls_in_progress)
-        served.api.close()
+        eventually(lambda: grpc_org.api.calls_in_progress)
+        grpc_org.api.close()
         assert error_of(page.result).facts["cause"] == "coordinator.closing"
-    assert not served.api.is_alive
+    assert not grpc_org.api.is_alive
 
 
-def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(served: GrpcOrg) -> None:
+def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(grpc_org: GrpcOrg) -> None:
     shown = [TLS]
 
     def server(listen: str) -> ApiServer:
-        published = BundleWriter(served.writer, ()).get_published
+        published = BundleWriter(grpc_org.writer, ()).get_published
         return ApiServer(
-            served.writer,
+            grpc_org.writer,
             published,
-            artifacts=served.artifacts,
+            artifacts=grpc_org.artifacts,
             listen=listen,
             tls=lambda: (shown[0].certificate, shown[0].key),
         )
 
-    assert "Another program is already listening" in str(error_of(server(served.address).start))
+    assert "Another program is already listening" in str(error_of(server(grpc_org.address).start))
     with closing(server("127.0.0.1:0")) as api:
         address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
         with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:
             assert link.read_log(None, 0).entries
-        assert error_of(served.link("dan", address=address).get_pending).facts["cause"] == "certificate"
+        assert error_of(grpc_org.link("dan", address=address).get_pending).facts["cause"] == "certificate"

@@ -14,20 +14,20 @@ from tests.kernel.results import OK, answer
 
 
 @pytest.mark.slow
-def test_every_rpc_requires_a_token_and_an_invitation_token_allows_only_enrollment(served: GrpcOrg) -> None:
-    codes = {method: error_of(call_raw_rpc, served, method, b"", ()).code for method in METHODS}
+def test_every_rpc_requires_a_token_and_an_invitation_token_allows_only_enrollment(grpc_org: GrpcOrg) -> None:
+    codes = {method: error_of(call_raw_rpc, grpc_org, method, b"", ()).code for method in METHODS}
     assert codes == dict.fromkeys(METHODS, "caller.token") | {"RequestReleaseForJob": "job.closed"}
-    token = ((AUTH_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
+    token = ((AUTH_HEADER, str(AuthToken.make("acme", grpc_org.invite("erin").key, at=now()))),)
     others = [
         method for method in METHODS if method not in ("GetInvitation", "Enroll", "RequestReleaseForJob")
     ]
-    assert {error_of(call_raw_rpc, served, other, b"", token).code for other in others} == {
+    assert {error_of(call_raw_rpc, grpc_org, other, b"", token).code for other in others} == {
         "caller.not_allowed"
     }
-    assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"", token).code == "job.closed"
+    assert error_of(call_raw_rpc, grpc_org, "RequestReleaseForJob", b"", token).code == "job.closed"
 
 
-def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(served: GrpcOrg) -> None:
+def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(grpc_org: GrpcOrg) -> None:
     true, other = (
         AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory")
     )
@@ -41,17 +41,17 @@ def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(serve
         (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),
         (token_of("dan") * 2, "caller.token"),
     ]
-    errors = [error_of(call_raw_rpc, served, "GetPolicy", b"", token) for token, _ in cases]
+    errors = [error_of(call_raw_rpc, grpc_org, "GetPolicy", b"", token) for token, _ in cases]
     assert [error.code for error in errors] == [code for _, code in cases]
     assert {error.facts["status"] for error in errors} == {"UNAUTHENTICATED"}
 
 
-def test_the_server_refuses_tls_versions_before_1_3(served: GrpcOrg) -> None:
+def test_the_server_refuses_tls_versions_before_1_3(grpc_org: GrpcOrg) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["h2"])
-    host, _, port = served.address.partition(":")
+    host, _, port = grpc_org.address.partition(":")
     with (
         closing(socket.create_connection((host, int(port)))) as plain,
         pytest.raises((ssl.SSLError, OSError)),
@@ -76,20 +76,20 @@ def test_unauthenticated_callers_are_grouped_by_ipv4_address_or_ipv6_prefix(peer
     ("name", "allowed"), [("carol", {"ReadLog", "GetPendingChanges", "SubmitProposal"}), ("dan", set())]
 )
 def test_a_blocked_signer_can_only_sign_policies_and_only_as_a_policy_administrator(
-    served: GrpcOrg, name: str, allowed: set[str]
+    grpc_org: GrpcOrg, name: str, allowed: set[str]
 ) -> None:
-    served.block(name, "alice bob")
-    callers = Authenticator(served.writer, served.api._membership, lambda: None)
+    grpc_org.block(name, "alice bob")
+    callers = Authenticator(grpc_org.writer, grpc_org.api._membership, lambda: None)
     answers = {method: answer(callers.identify, method, token_of(name)) for method in METHODS}
     assert answers == {method: OK if method in allowed else "key.blocked" for method in METHODS}
 
 
 def test_a_blocked_administrators_log_read_is_not_recorded_as_a_witness_position(
-    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    served.block("carol", "alice bob")
+    grpc_org.block("carol", "alice bob")
     heard = list[str]()
-    monkeypatch.setattr(served.writer, "record_witness_position", lambda witness, *_: heard.append(witness))
+    monkeypatch.setattr(grpc_org.writer, "record_witness_position", lambda witness, *_: heard.append(witness))
     for name in "alice", "carol":
-        call_raw_rpc(served, "ReadLog", b"", token_of(name))
+        call_raw_rpc(grpc_org, "ReadLog", b"", token_of(name))
     assert heard == [key("alice/witness").id]

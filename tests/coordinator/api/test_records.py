@@ -32,11 +32,11 @@ def test_the_protobuf_release_record_has_the_same_fields_as_the_json_record() ->
     assert shape_of_message(wire.ReleaseRecord.DESCRIPTOR) == shape_of_value(ReleaseRecord)
 
 
-def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> None:
+def test_a_record_says_who_has_signed_and_who_is_missing(grpc_org: GrpcOrg) -> None:
     asked = wire.GetReleaseRequest(product="widget", version="1.0").SerializeToString()
-    assert error_of(call_raw_rpc, served, "GetRelease", asked).facts == {"status": "NOT_FOUND"}
-    served.approve(served.submit_request(), "alice")
-    record = wire.GetReleaseResponse.FromString(call_raw_rpc(served, "GetRelease", asked)).release
+    assert error_of(call_raw_rpc, grpc_org, "GetRelease", asked).facts == {"status": "NOT_FOUND"}
+    grpc_org.approve(grpc_org.submit_request(), "alice")
+    record = wire.GetReleaseResponse.FromString(call_raw_rpc(grpc_org, "GetRelease", asked)).release
     seats = [
         ([one.signer for one in role.approvals], [*role.pending_approvers])
         for role in record.requests[0].roles
@@ -44,33 +44,33 @@ def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> Non
     assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
 
 
-def test_records_are_listed_page_by_page_the_newest_first(served: GrpcOrg) -> None:
+def test_records_are_listed_page_by_page_the_newest_first(grpc_org: GrpcOrg) -> None:
     for version in "123":
-        served.submit_request(version)
+        grpc_org.submit_request(version)
     pages, token = list[list[str]](), ""
     while not pages or token:
         asked = wire.ListReleasesRequest(page_size=2, page_token=token).SerializeToString()
-        answer = wire.ListReleasesResponse.FromString(call_raw_rpc(served, "ListReleases", asked))
+        answer = wire.ListReleasesResponse.FromString(call_raw_rpc(grpc_org, "ListReleases", asked))
         pages.append([record.version for record in answer.releases])
         token = answer.next_page_token
     assert pages == [["3", "2"], ["1"]]
 
 
 def test_open_requests_are_listed_with_their_signatures_and_none_is_skipped_when_another_ends(
-    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def list_page(token: str) -> tuple[list[str], str]:
         message = wire.ListOpenRequestsRequest(page_token=token).SerializeToString()
-        page = wire.ListOpenRequestsResponse.FromString(call_raw_rpc(served, "ListOpenRequests", message))
+        page = wire.ListOpenRequestsResponse.FromString(call_raw_rpc(grpc_org, "ListOpenRequests", message))
         assert all(key("rita").has_signed(read_envelope(envelope)) for envelope in page.requests)
         return [digest_of(envelope.payload) for envelope in page.requests], page.next_page_token
 
     monkeypatch.setattr(servicer, "MAX_OPEN_REQUESTS_PER_PAGE", 2)
     assert list_page("") == ([], "")
-    first, second, third = (served.submit_request(version) for version in "123")
+    first, second, third = (grpc_org.submit_request(version) for version in "123")
 
     digests, token = list_page("")
-    served.approve(first)
+    grpc_org.approve(first)
 
     assert digests == [first.digest, second.digest]
     assert list_page(token) == ([third.digest], "")

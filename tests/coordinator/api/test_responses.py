@@ -20,44 +20,44 @@ from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, now, to
 from tests.harness.in_memory_org import ROLES
 
 
-def submit(served: GrpcOrg, envelope: Envelope) -> tuple[bool, str, str]:
+def submit(grpc_org: GrpcOrg, envelope: Envelope) -> tuple[bool, str, str]:
     sent = wire.SubmitStatementRequest(statement=write_envelope(envelope)).SerializeToString()
-    response = wire.SubmitStatementResponse.FromString(call_raw_rpc(served, "SubmitStatement", sent))
+    response = wire.SubmitStatementResponse.FromString(call_raw_rpc(grpc_org, "SubmitStatement", sent))
     assert response.statement_digest == digest_of(envelope.payload)
     return response.duplicate, response.request_digest, response.request_state
 
 
-def test_a_statements_response_says_whether_it_is_new_and_the_state_of_its_request(served: GrpcOrg) -> None:
-    request = served.draft()
+def test_a_statements_response_says_whether_it_is_new_and_the_state_of_its_request(grpc_org: GrpcOrg) -> None:
+    request = grpc_org.draft()
     first, last = (approval(name, request, now(), ROLES) for name in ("alice", "carol"))
-    assert submit(served, sign(request, "rita")) == (False, request.digest, "open")
-    assert submit(served, first) == (False, request.digest, "open")
-    assert submit(served, first) == (True, request.digest, "open")
-    assert submit(served, last) == (False, request.digest, "committed")
-    assert submit(served, sign(request, "rita")) == (True, request.digest, "committed")
+    assert submit(grpc_org, sign(request, "rita")) == (False, request.digest, "open")
+    assert submit(grpc_org, first) == (False, request.digest, "open")
+    assert submit(grpc_org, first) == (True, request.digest, "open")
+    assert submit(grpc_org, last) == (False, request.digest, "committed")
+    assert submit(grpc_org, sign(request, "rita")) == (True, request.digest, "committed")
 
 
-def test_the_response_to_a_veto_says_that_the_request_is_rejected(served: GrpcOrg) -> None:
-    request = served.submit_request()
-    assert submit(served, rejection("carol", request, now(), ROLES)) == (False, request.digest, "rejected")
+def test_the_response_to_a_veto_says_that_the_request_is_rejected(grpc_org: GrpcOrg) -> None:
+    request = grpc_org.submit_request()
+    assert submit(grpc_org, rejection("carol", request, now(), ROLES)) == (False, request.digest, "rejected")
 
 
-def test_a_proposals_response_says_whether_the_policy_was_adopted(served: GrpcOrg) -> None:
+def test_a_proposals_response_says_whether_the_policy_was_adopted(grpc_org: GrpcOrg) -> None:
     for signers, is_adopted in ("alice", False), ("alice bob", True):
-        proposal = served.propose(signers)
+        proposal = grpc_org.propose(signers)
         sent = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json())).SerializeToString()
-        response = wire.SubmitProposalResponse.FromString(call_raw_rpc(served, "SubmitProposal", sent))
+        response = wire.SubmitProposalResponse.FromString(call_raw_rpc(grpc_org, "SubmitProposal", sent))
         assert (response.policy_digest, response.adopted) == (proposal.policy.digest, is_adopted)
 
 
-def test_an_enrollments_response_names_the_signer(served: GrpcOrg) -> None:
-    enrollment = write_envelope(enrollment_of("erin", served.invite("erin").key))
-    answer = call_raw_rpc(served, "Enroll", wire.EnrollRequest(enrollment=enrollment).SerializeToString())
+def test_an_enrollments_response_names_the_signer(grpc_org: GrpcOrg) -> None:
+    enrollment = write_envelope(enrollment_of("erin", grpc_org.invite("erin").key))
+    answer = call_raw_rpc(grpc_org, "Enroll", wire.EnrollRequest(enrollment=enrollment).SerializeToString())
     assert wire.EnrollResponse.FromString(answer).name == "erin"
 
 
-def test_an_error_has_a_status_that_matches_its_code_and_message(served: GrpcOrg) -> None:
-    call: Any = served.channel().unary_unary(f"/{SERVICE}/ListReleases")
+def test_an_error_has_a_status_that_matches_its_code_and_message(grpc_org: GrpcOrg) -> None:
+    call: Any = grpc_org.channel().unary_unary(f"/{SERVICE}/ListReleases")
     failed = call.future(wire.ListReleasesRequest(page_token="x").SerializeToString(), 30, token_of("dan"))
     status, info = Status.FromString(dict(failed.trailing_metadata())["grpc-status-details-bin"]), ErrorInfo()
     assert failed.code() is grpc.StatusCode.INVALID_ARGUMENT

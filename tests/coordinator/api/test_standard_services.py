@@ -27,14 +27,14 @@ from tests.harness.waiting import eventually, wait_for_event
 SERVING, NOT_SERVING = HealthCheckResponse.SERVING, HealthCheckResponse.NOT_SERVING
 
 
-def health_of(served: GrpcOrg) -> Any:
-    return HealthStub(served.channel())
+def health_of(grpc_org: GrpcOrg) -> Any:
+    return HealthStub(grpc_org.channel())
 
 
-def silence(served: GrpcOrg, *first: bytes) -> Iterator[bytes]:
+def silence(grpc_org: GrpcOrg, *first: bytes) -> Iterator[bytes]:
     """Return a request stream that stays open after the given messages."""
     over = threading.Event()
-    served.callback(over.set)
+    grpc_org.callback(over.set)
 
     def messages() -> Iterator[bytes]:
         yield from first
@@ -44,9 +44,9 @@ def silence(served: GrpcOrg, *first: bytes) -> Iterator[bytes]:
 
 
 def reflect(
-    served: GrpcOrg, requests: Iterator[bytes], token: Any, service: str = REFLECTION_SERVICES[0]
+    grpc_org: GrpcOrg, requests: Iterator[bytes], token: Any, service: str = REFLECTION_SERVICES[0]
 ) -> Any:
-    call: Any = served.channel().stream_stream(
+    call: Any = grpc_org.channel().stream_stream(
         f"/{service}/ServerReflectionInfo", response_deserializer=ServerReflectionResponse.FromString
     )
     return call(requests, metadata=token)
@@ -56,11 +56,11 @@ def ask(**fields: Any) -> bytes:
     return ServerReflectionRequest(**fields).SerializeToString()
 
 
-def test_anyone_can_check_and_watch_whether_the_coordinator_is_serving(served: GrpcOrg) -> None:
-    health = health_of(served)
+def test_anyone_can_check_and_watch_whether_the_coordinator_is_serving(grpc_org: GrpcOrg) -> None:
+    health = health_of(grpc_org)
     changes = health.Watch(HealthCheckRequest(service=SERVICE))
     assert health.Check(HealthCheckRequest()) == next(changes) == HealthCheckResponse(status=SERVING)
-    served.writer.close()
+    grpc_org.writer.close()
     assert health.Check(HealthCheckRequest()) == next(changes) == HealthCheckResponse(status=NOT_SERVING)
 
 
@@ -73,21 +73,21 @@ def test_a_standby_is_not_serving_until_it_takes_over(postgresql_url: str) -> No
         assert next(changes).status == SERVING
 
 
-def test_a_watcher_is_told_when_the_coordinator_stops(served: GrpcOrg) -> None:
-    changes = health_of(served).Watch(HealthCheckRequest())
+def test_a_watcher_is_told_when_the_coordinator_stops(grpc_org: GrpcOrg) -> None:
+    changes = health_of(grpc_org).Watch(HealthCheckRequest())
     assert next(changes).status == SERVING
-    served.api.close()
+    grpc_org.api.close()
     assert [change.status for change in changes] == [NOT_SERVING]
 
 
-def test_a_health_check_does_not_wait_for_an_unauthenticated_callers_message(served: GrpcOrg) -> None:
-    call: Any = served.channel().stream_unary(f"/{HEALTH_SERVICE}/Check")
-    assert HealthCheckResponse.FromString(call(silence(served), timeout=60)).status == SERVING
+def test_a_health_check_does_not_wait_for_an_unauthenticated_callers_message(grpc_org: GrpcOrg) -> None:
+    call: Any = grpc_org.channel().stream_unary(f"/{HEALTH_SERVICE}/Check")
+    assert HealthCheckResponse.FromString(call(silence(grpc_org), timeout=60)).status == SERVING
 
 
 def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
-    with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as served:
-        changes = health_of(served).Watch(HealthCheckRequest())
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as grpc_org:
+        changes = health_of(grpc_org).Watch(HealthCheckRequest())
         with pytest.raises(grpc.RpcError):
             list(changes)
         assert changes.code() is grpc.StatusCode.UNAVAILABLE
@@ -97,14 +97,14 @@ def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
 def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated_callers(
     tmp_path: Path, calls: int, allowed: int
 ) -> None:
-    with GrpcOrg(str(tmp_path / "database"), calls=calls, auth_failure_seconds=600) as served:
-        watches = [health_of(served).Watch(HealthCheckRequest()) for _ in range(allowed)]
+    with GrpcOrg(str(tmp_path / "database"), calls=calls, auth_failure_seconds=600) as grpc_org:
+        watches = [health_of(grpc_org).Watch(HealthCheckRequest()) for _ in range(allowed)]
         assert {next(watch).status for watch in watches} == {SERVING}
-        extra = health_of(served).Watch(HealthCheckRequest())
-        eventually(lambda: served.api._dispatcher._delayed)
+        extra = health_of(grpc_org).Watch(HealthCheckRequest())
+        eventually(lambda: grpc_org.api._dispatcher._delayed)
         assert not extra.done()
-        assert call_raw_rpc(served, "GetPolicy", b"")
-        health: HealthReporter = served.api._dispatcher._health
+        assert call_raw_rpc(grpc_org, "GetPolicy", b"")
+        health: HealthReporter = grpc_org.api._dispatcher._health
         assert health.has_room("192.0.2.7") is (allowed == MAX_HEALTH_CALLS_PER_NETWORK)
         for watch in watches:
             watch.cancel()
@@ -112,30 +112,32 @@ def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated
 
 
 @pytest.mark.parametrize("service", REFLECTION_SERVICES)
-def test_reflection_describes_the_api_to_members_only(served: GrpcOrg, service: str) -> None:
+def test_reflection_describes_the_api_to_members_only(grpc_org: GrpcOrg, service: str) -> None:
     requests = [ask(list_services=""), ask(file_containing_symbol=SERVICE)]
-    listed, described = reflect(served, iter(requests), token_of("dan"), service)
+    listed, described = reflect(grpc_org, iter(requests), token_of("dan"), service)
     assert [found.name for found in listed.list_services_response.service] == [HEALTH_SERVICE, SERVICE]
     file = FileDescriptorProto.FromString(described.file_descriptor_response.file_descriptor_proto[0])
     assert Path(__file__).parents[3].joinpath("protos", file.name).is_file()
     assert b"acme" not in described.SerializeToString()
     for token in (), token_of("mallory"):
-        assert reflect(served, silence(served), token, service).code() is grpc.StatusCode.UNAUTHENTICATED
+        assert reflect(grpc_org, silence(grpc_org), token, service).code() is grpc.StatusCode.UNAUTHENTICATED
 
 
-def test_malformed_reflection_requests_get_clear_errors(served: GrpcOrg) -> None:
+def test_malformed_reflection_requests_get_clear_errors(grpc_org: GrpcOrg) -> None:
     requests = [b"", ask(file_by_filename="../../coordinator.toml"), ask(file_containing_symbol="\0")]
-    codes = [answer.error_response.error_code for answer in reflect(served, iter(requests), token_of("dan"))]
+    codes = [
+        answer.error_response.error_code for answer in reflect(grpc_org, iter(requests), token_of("dan"))
+    ]
     assert codes == [grpc.StatusCode.INVALID_ARGUMENT.value[0], *[grpc.StatusCode.NOT_FOUND.value[0]] * 2]
-    assert reflect(served, iter([b"\xff"]), token_of("dan")).code() is grpc.StatusCode.INVALID_ARGUMENT
+    assert reflect(grpc_org, iter([b"\xff"]), token_of("dan")).code() is grpc.StatusCode.INVALID_ARGUMENT
 
 
-def test_open_reflection_streams_do_not_block_a_members_other_calls(served: GrpcOrg) -> None:
+def test_open_reflection_streams_do_not_block_a_members_other_calls(grpc_org: GrpcOrg) -> None:
     streams = [
-        reflect(served, silence(served, ask(list_services="")), token_of("dan"))
+        reflect(grpc_org, silence(grpc_org, ask(list_services="")), token_of("dan"))
         for _ in range(Limits().slots_per_caller)
     ]
     assert all(next(stream).list_services_response.service for stream in streams)
-    assert call_raw_rpc(served, "GetPolicy", b"")
+    assert call_raw_rpc(grpc_org, "GetPolicy", b"")
     for stream in streams:
         stream.cancel()

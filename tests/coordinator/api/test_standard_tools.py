@@ -79,8 +79,8 @@ def test_a_standard_health_probe_distinguishes_a_serving_coordinator_from_a_stan
         f"-tls-server-name={SERVER_NAME}",
     ]
 
-    def probe(served: GrpcOrg) -> tuple[int, str]:
-        patient = [*words, f"-addr={served.address}", "-connect-timeout=60s", "-rpc-timeout=60s"]
+    def probe(grpc_org: GrpcOrg) -> tuple[int, str]:
+        patient = [*words, f"-addr={grpc_org.address}", "-connect-timeout=60s", "-rpc-timeout=60s"]
         ended = subprocess.run(patient, cwd=tmp_path, capture_output=True, text=True, check=False)
         return ended.returncode, ended.stderr.strip()
 
@@ -90,7 +90,7 @@ def test_a_standard_health_probe_distinguishes_a_serving_coordinator_from_a_stan
 
 
 def test_stubs_from_standard_protoc_work_in_one_process_with_the_installed_package(
-    served: GrpcOrg, tmp_path: Path
+    grpc_org: GrpcOrg, tmp_path: Path
 ) -> None:
     """The stubs come from a changed copy of the file, because a user's copy can be of another version."""
     source = tmp_path / "protos" / PROTO
@@ -106,9 +106,9 @@ def test_stubs_from_standard_protoc_work_in_one_process_with_the_installed_packa
         PROTO,
     ]
     subprocess.run(protoc, cwd=tmp_path, check=True)
-    served.submit_request()
+    grpc_org.submit_request()
     output = subprocess.check_output(
-        [sys.executable, "-c", CLIENT, served.address],
+        [sys.executable, "-c", CLIENT, grpc_org.address],
         input=TLS.certificate,
         cwd=tmp_path,
         env={**os.environ, "TOKEN": token_of("dan")[0][1]},

@@ -73,8 +73,8 @@ def public(s3: ObjectStorage) -> BucketSettings:
 
 @pytest.fixture
 def org(tmp_path: Path, private: BucketSettings) -> Iterator[GrpcOrg]:
-    with GrpcOrg(str(tmp_path / "database"), artifacts={"bucket": private}) as served:
-        yield served
+    with GrpcOrg(str(tmp_path / "database"), artifacts={"bucket": private}) as grpc_org:
+        yield grpc_org
 
 
 @contextmanager

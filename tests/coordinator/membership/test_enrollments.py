@@ -18,61 +18,61 @@ from tests.harness.keys import key, secret
 from tests.harness.waiting import eventually
 
 
-def enrolled(served: GrpcOrg) -> list[tuple[str, object]]:
-    found = map(open_enrollment, served.link("rita").get_pending().enrollments)
+def enrolled(grpc_org: GrpcOrg) -> list[tuple[str, object]]:
+    found = map(open_enrollment, grpc_org.link("rita").get_pending().enrollments)
     return sorted(((enrollment.name, enrollment.key) for enrollment in found), key=str)
 
 
-def may_call(served: GrpcOrg, who: str) -> bool:
-    return served.api._membership.find_caller(secret(f"{who}/witness").public.raw) is not None
+def may_call(grpc_org: GrpcOrg, who: str) -> bool:
+    return grpc_org.api._membership.find_caller(secret(f"{who}/witness").public.raw) is not None
 
 
 def test_an_invitation_enrolls_only_one_new_signer(database_url: str) -> None:
-    with GrpcOrg(database_url) as served:
-        invitation = served.invite("erin")
+    with GrpcOrg(database_url) as grpc_org:
+        invitation = grpc_org.invite("erin")
         assert fetch_certificate(invitation.address, invitation.fingerprint) == TLS.certificate
         assert fetch_needs_signing_key(invitation, TLS.certificate)
-        assert served.link("dan").get_pending().invited == ("erin",)
-        door = served.link(invitation.key)
+        assert grpc_org.link("dan").get_pending().invited == ("erin",)
+        door = grpc_org.link(invitation.key)
         assert error_of(door.read_log, None, 0).code == "caller.not_allowed"
 
         for _ in range(2):
             door.enroll(enrollment_of("erin", invitation.key))
-        assert served.link("erin").get_pending().invited == ()
-        assert enrolled(served) == [("erin", key("erin"))]
+        assert grpc_org.link("erin").get_pending().invited == ()
+        assert enrolled(grpc_org) == [("erin", key("erin"))]
         assert error_of(door.enroll, enrollment_of("erin/2", invitation.key)).code == "invitation.used"
         assert error_of(fetch_needs_signing_key, invitation, TLS.certificate).code == "invitation.used"
 
 
-def withdraw_erin(served: GrpcOrg) -> None:
-    with served.storage.writing() as transaction:
+def withdraw_erin(grpc_org: GrpcOrg) -> None:
+    with grpc_org.storage.writing() as transaction:
         assert withdraw(transaction, "erin")
         assert not withdraw(transaction, "erin")
 
 
-@pytest.mark.parametrize("end", [withdraw_erin, lambda served: served.invite("erin")])
+@pytest.mark.parametrize("end", [withdraw_erin, lambda grpc_org: grpc_org.invite("erin")])
 def test_withdrawing_or_replacing_an_invitation_invalidates_it_and_its_enrollment(
-    served: GrpcOrg, end: Callable[[GrpcOrg], object]
+    grpc_org: GrpcOrg, end: Callable[[GrpcOrg], object]
 ) -> None:
-    invitation = served.invite("erin", auditor=True)
+    invitation = grpc_org.invite("erin", auditor=True)
     assert not fetch_needs_signing_key(invitation, TLS.certificate)
     envelope = enrollment_of("erin", invitation.key, key=None)
-    served.link("dan").enroll(envelope)
-    assert served.link("erin").read_log(None, 0).entries
-    end(served)
-    assert enrolled(served) == []
-    assert error_of(served.link("erin").read_log, None, 0).code == "caller.unknown"
-    assert error_of(served.link("dan").enroll, envelope).code == "invitation.withdrawn"
+    grpc_org.link("dan").enroll(envelope)
+    assert grpc_org.link("erin").read_log(None, 0).entries
+    end(grpc_org)
+    assert enrolled(grpc_org) == []
+    assert error_of(grpc_org.link("erin").read_log, None, 0).code == "caller.unknown"
+    assert error_of(grpc_org.link("dan").enroll, envelope).code == "invitation.withdrawn"
 
 
-def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
-    expired = served.invite("erin", at=now() - INVITATION_LIFETIME)
+def test_an_invitation_expires_and_is_forgotten_later(grpc_org: GrpcOrg) -> None:
+    expired = grpc_org.invite("erin", at=now() - INVITATION_LIFETIME)
     assert (
-        error_of(served.link("dan").enroll, enrollment_of("erin", expired.key)).code == "invitation.expired"
+        error_of(grpc_org.link("dan").enroll, enrollment_of("erin", expired.key)).code == "invitation.expired"
     )
-    assert served.link("dan").get_pending().invited == ()
-    old = served.invite("fred", at=now() - 40 * DAY)
-    served.link("dan").enroll(enrollment_of("dan/2", secret("dan")))
+    assert grpc_org.link("dan").get_pending().invited == ()
+    old = grpc_org.invite("fred", at=now() - 40 * DAY)
+    grpc_org.link("dan").enroll(enrollment_of("dan/2", secret("dan")))
     assert error_of(fetch_needs_signing_key, old, TLS.certificate).code == "invitation.unknown"
 
 
@@ -90,9 +90,9 @@ def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
     ],
 )
 def test_a_refused_enrollment_leaves_its_invitation_usable(
-    served: GrpcOrg, changes: dict[str, Any], code: str
+    grpc_org: GrpcOrg, changes: dict[str, Any], code: str
 ) -> None:
-    invitation, transport = served.invite("erin"), served.link("dan")
+    invitation, transport = grpc_org.invite("erin"), grpc_org.link("dan")
     transport.enroll(enrollment_of("dan/2", secret("dan")))
     assert error_of(transport.enroll, enrollment_of("erin", invitation.key, **changes)).code == code
     transport.enroll(enrollment_of("erin", invitation.key))
@@ -100,98 +100,98 @@ def test_a_refused_enrollment_leaves_its_invitation_usable(
 
 @pytest.mark.parametrize("voucher", ["alice", "dan/witness", "mallory"])
 def test_only_a_signers_own_signing_key_can_authorize_their_replacement_key(
-    served: GrpcOrg, voucher: str
+    grpc_org: GrpcOrg, voucher: str
 ) -> None:
-    error = error_of(served.link("dan").enroll, enrollment_of("dan/2", secret(voucher)))
+    error = error_of(grpc_org.link("dan").enroll, enrollment_of("dan/2", secret(voucher)))
     assert error.code == "enrollment.voucher"
 
 
 def test_an_enrollment_is_invalidated_when_it_is_replaced_or_its_authorizing_key_is_blocked(
-    served: GrpcOrg,
+    grpc_org: GrpcOrg,
 ) -> None:
-    transport = served.link("dan")
+    transport = grpc_org.link("dan")
     transport.enroll(enrollment_of("carol/1", secret("carol"), agent_key="carol/witness"))
     transport.enroll(enrollment_of("carol/2", secret("carol")))
-    assert enrolled(served) == [("carol", key("carol/2"))]
-    assert not may_call(served, "carol/2")
-    served.block("carol", "alice bob")
-    assert enrolled(served) == []
-    assert error_of(served.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
+    assert enrolled(grpc_org) == [("carol", key("carol/2"))]
+    assert not may_call(grpc_org, "carol/2")
+    grpc_org.block("carol", "alice bob")
+    assert enrolled(grpc_org) == []
+    assert error_of(grpc_org.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
     assert error_of(transport.enroll, enrollment_of("carol/3", secret("carol"))).code == "key.blocked"
 
 
 def test_the_second_block_vote_activates_an_invitation_and_a_third_does_not_replace_it(
-    served: GrpcOrg,
+    grpc_org: GrpcOrg,
 ) -> None:
-    transport = served.link("rita")
+    transport = grpc_org.link("rita")
     for name in "alice", "bob", "dan":
-        served.block("carol", name, invitation=key(f"{name}/invitation"))
+        grpc_org.block("carol", name, invitation=key(f"{name}/invitation"))
     assert (
         error_of(transport.enroll, enrollment_of("carol/2", secret("alice/invitation"))).code
         == "enrollment.voucher"
     )
     assert error_of(transport.enroll, enrollment_of("carol", secret("bob/invitation"))).code == "key.blocked"
     assert transport.get_pending().invited == ("carol",)
-    served.link(secret("bob/invitation")).enroll(enrollment_of("carol/2", secret("bob/invitation")))
+    grpc_org.link(secret("bob/invitation")).enroll(enrollment_of("carol/2", secret("bob/invitation")))
     transport.enroll(enrollment_of("carol/false", secret("dan/invitation")))
-    assert {listed for _, listed in enrolled(served)} == {key("carol/2"), key("carol/false")}
+    assert {listed for _, listed in enrolled(grpc_org)} == {key("carol/2"), key("carol/false")}
 
-    served.block("dan", "alice bob")
-    assert enrolled(served) == [("carol", key("carol/2"))]
-    assert (may_call(served, "carol/2"), may_call(served, "carol/false")) == (True, False)
-
-
-def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(served: GrpcOrg) -> None:
-    transport = served.link("rita")
-    transport.enroll(enrollment_of("dan", served.invite("dan").key))
-    assert enrolled(served) == []
-    transport.enroll(enrollment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
-    assert (enrolled(served), may_call(served, "dan/2")) == ([("dan", key("dan"))], True)
+    grpc_org.block("dan", "alice bob")
+    assert enrolled(grpc_org) == [("carol", key("carol/2"))]
+    assert (may_call(grpc_org, "carol/2"), may_call(grpc_org, "carol/false")) == (True, False)
 
 
-def test_a_removed_signer_cannot_regain_access_by_replaying_their_enrollment(served: GrpcOrg) -> None:
-    transport, invitation = served.link("dan"), served.invite("erin")
+def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(grpc_org: GrpcOrg) -> None:
+    transport = grpc_org.link("rita")
+    transport.enroll(enrollment_of("dan", grpc_org.invite("dan").key))
+    assert enrolled(grpc_org) == []
+    transport.enroll(enrollment_of("dan", grpc_org.invite("dan").key, agent_key="dan/2/witness"))
+    assert (enrolled(grpc_org), may_call(grpc_org, "dan/2")) == ([("dan", key("dan"))], True)
+
+
+def test_a_removed_signer_cannot_regain_access_by_replaying_their_enrollment(grpc_org: GrpcOrg) -> None:
+    transport, invitation = grpc_org.link("dan"), grpc_org.invite("erin")
     transport.enroll(enrollment_of("erin", invitation.key))
-    transport.put_proposal(served.propose(expires=now() + DAY))
-    assert (enrolled(served), may_call(served, "erin")) == ([("erin", key("erin"))], True)
+    transport.put_proposal(grpc_org.propose(expires=now() + DAY))
+    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([("erin", key("erin"))], True)
 
     settings = replace(SETTINGS, agents=(*SETTINGS.agents, AgentKey(name="erin", key=key("erin/witness"))))
     transport.put_proposal(
-        served.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=settings.to_json())
+        grpc_org.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=settings.to_json())
     )
-    assert (enrolled(served), may_call(served, "erin")) == ([], True)
+    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], True)
 
-    transport.put_proposal(served.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
+    transport.put_proposal(grpc_org.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
     transport.enroll(enrollment_of("erin", invitation.key))
-    assert (enrolled(served), may_call(served, "erin")) == ([], False)
+    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], False)
 
 
 @pytest.mark.slow
-def test_withdrawing_an_invitation_also_refuses_the_invitees_waiting_rpc(served: GrpcOrg) -> None:
-    served.link("dan").enroll(enrollment_of("erin", served.invite("erin").key))
-    erin, origin = served.link("erin"), served.state.policy.log.origin
+def test_withdrawing_an_invitation_also_refuses_the_invitees_waiting_rpc(grpc_org: GrpcOrg) -> None:
+    grpc_org.link("dan").enroll(enrollment_of("erin", grpc_org.invite("erin").key))
+    erin, origin = grpc_org.link("erin"), grpc_org.state.policy.log.origin
     with ThreadPoolExecutor() as pool:
-        page = pool.submit(erin.read_log, origin, served.state.size, wait_seconds=60)
-        eventually(lambda: served.api.calls_in_progress)
-        withdraw_erin(served)
-        eventually(lambda: not may_call(served, "erin"))
-        served.submit_request()
+        page = pool.submit(erin.read_log, origin, grpc_org.state.size, wait_seconds=60)
+        eventually(lambda: grpc_org.api.calls_in_progress)
+        withdraw_erin(grpc_org)
+        eventually(lambda: not may_call(grpc_org, "erin"))
+        grpc_org.submit_request()
         assert error_of(page.result).code == "caller.unknown"
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])
 def test_an_enrollment_is_dropped_when_its_sponsors_key_is_blocked_or_replaced(
-    served: GrpcOrg, is_replaced: bool
+    grpc_org: GrpcOrg, is_replaced: bool
 ) -> None:
-    served.block("carol", "alice dan", invitation=key("thief/invitation"))
-    served.link("rita").enroll(enrollment_of("carol/false", secret("thief/invitation")))
-    assert may_call(served, "carol/false")
+    grpc_org.block("carol", "alice dan", invitation=key("thief/invitation"))
+    grpc_org.link("rita").enroll(enrollment_of("carol/false", secret("thief/invitation")))
+    assert may_call(grpc_org, "carol/false")
     if is_replaced:
         signers = tuple(
             signer("dan/2", "security") if listed_signer.name == "dan" else listed_signer
             for listed_signer in POLICY.signers
         )
-        served.link("rita").put_proposal(served.propose(signers=signers))
+        grpc_org.link("rita").put_proposal(grpc_org.propose(signers=signers))
     else:
-        served.block("dan", "alice bob", keys=frozenset({key("dan").id, key("dan/witness").id}))
-    assert (enrolled(served), may_call(served, "carol/false")) == ([], False)
+        grpc_org.block("dan", "alice bob", keys=frozenset({key("dan").id, key("dan/witness").id}))
+    assert (enrolled(grpc_org), may_call(grpc_org, "carol/false")) == ([], False)

@@ -11,36 +11,36 @@ from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
 
 
-def test_nobody_is_invited_under_a_malformed_name(served: GrpcOrg) -> None:
-    assert error_of(served.invite, "Erin\x1b[2J").code == "format.malformed"
-    assert served.link("rita").get_pending().invited == ()
+def test_nobody_is_invited_under_a_malformed_name(grpc_org: GrpcOrg) -> None:
+    assert error_of(grpc_org.invite, "Erin\x1b[2J").code == "format.malformed"
+    assert grpc_org.link("rita").get_pending().invited == ()
 
 
-def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(served: GrpcOrg) -> None:
-    served.block("carol", "alice dan", invitation=key("thief/invitation"))
-    transport = served.link("rita")
+def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(grpc_org: GrpcOrg) -> None:
+    grpc_org.block("carol", "alice dan", invitation=key("thief/invitation"))
+    transport = grpc_org.link("rita")
     assert transport.get_pending().invited == ("carol",)
-    served.block("dan", "alice bob")
+    grpc_org.block("dan", "alice bob")
     enrollment = enrollment_of("carol/false", secret("thief/invitation"))
     assert error_of(transport.enroll, enrollment).code == "invitation.withdrawn"
     assert transport.get_pending().enrollments == ()
 
 
-def test_an_invitation_for_a_computer_does_not_enroll_a_passkey(served: GrpcOrg) -> None:
-    invitation, transport = served.invite("erin"), served.link("rita")
+def test_an_invitation_for_a_computer_does_not_enroll_a_passkey(grpc_org: GrpcOrg) -> None:
+    invitation, transport = grpc_org.invite("erin"), grpc_org.link("rita")
     enrollment = enrollment_of("erin/phone", invitation.key, agent_key=None)
     assert error_of(transport.enroll, enrollment).code == "enrollment.keys"
     assert (transport.get_pending().enrollments, transport.get_pending().invited) == ((), ("erin",))
 
 
-def test_an_expired_proposal_is_not_kept(served: GrpcOrg) -> None:
-    transport, proposal = served.link("dan"), served.propose("alice", expires=now() - MINUTE)
+def test_an_expired_proposal_is_not_kept(grpc_org: GrpcOrg) -> None:
+    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() - MINUTE)
     assert error_of(transport.put_proposal, proposal).code == "proposal.expired"
     assert transport.get_pending().proposals == ()
 
 
-def test_an_oversized_proposal_is_not_kept(served: GrpcOrg, monkeypatch: pytest.MonkeyPatch) -> None:
-    transport, proposal = served.link("dan"), served.propose("alice")
+def test_an_oversized_proposal_is_not_kept(grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch) -> None:
+    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice")
     # Only tens of thousands of inherited outcomes would reach the real limit.
     limit = len(proposal.policy_payload)
     monkeypatch.setattr("coordinator.membership.membership.MAX_NEW_PROPOSAL_BYTES", limit)

@@ -39,20 +39,20 @@ def test_the_first_policy_is_drafted_once_all_have_enrolled_and_adopted_once_all
     tmp_path: Path,
 ) -> None:
     roles = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
-    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
-        with served.storage.writing() as transaction:
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as grpc_org:
+        with grpc_org.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
             store_bootstrap_config(transaction, policy_file, origin="acme/1", log_key=key("log"))
-        invitations, transport = {name: served.invite(name) for name in roles}, served.link("alice")
+        invitations, transport = {name: grpc_org.invite(name) for name in roles}, grpc_org.link("alice")
         for name, invitation in invitations.items():
             assert name == "alice" or kept(transport) == []
-            served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
+            grpc_org.link(invitation.key).enroll(enrollment_of(name, invitation.key))
         (first,) = transport.get_pending().proposals
         assert error_of(transport.put_proposal, first_proposal(at=now())).code == "proposal.stale"
         assert error_of(transport.get_attachments, [key("log").id]).code == "coordinator.not_founded"
 
         # carol loses her key before she has signed.
-        again = served.invite("carol")
+        again = grpc_org.invite("carol")
         transport.enroll(enrollment_of("carol/2", again.key))
         assert (
             error_of(transport.put_proposal, sign_proposal(first, secret("alice"), None)).code
@@ -61,50 +61,50 @@ def test_the_first_policy_is_drafted_once_all_have_enrolled_and_adopted_once_all
         (draft,) = transport.get_pending().proposals
         for label in "alice", "bob", "carol/2", "carol/2":
             transport.put_proposal(sign_proposal(draft, secret(label), None))
-        assert served.state.policy.lineage == (draft.policy.digest,)
-        pending = served.link("carol/2").get_pending()
+        assert grpc_org.state.policy.lineage == (draft.policy.digest,)
+        pending = grpc_org.link("carol/2").get_pending()
         assert (pending.proposals, pending.enrollments, pending.invited) == ((), (), ())
 
 
-def test_proposal_signatures_accumulate_and_adoption_discards_competing_proposals(served: GrpcOrg) -> None:
-    transport, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
+def test_proposal_signatures_accumulate_and_adoption_discards_competing_proposals(grpc_org: GrpcOrg) -> None:
+    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() + DAY)
     transport.put_proposal(proposal)
-    transport.put_proposal(served.propose("carol", expires=now() + 2 * DAY))
-    assert awaited_signers(transport.get_pending().proposals[0], served.state) == ("bob", "carol")
+    transport.put_proposal(grpc_org.propose("carol", expires=now() + 2 * DAY))
+    assert awaited_signers(transport.get_pending().proposals[0], grpc_org.state) == ("bob", "carol")
     transport.put_proposal(
-        sign_proposal(replace(proposal, policy_signatures=()), secret("bob"), served.state)
+        sign_proposal(replace(proposal, policy_signatures=()), secret("bob"), grpc_org.state)
     )
-    assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
+    assert (grpc_org.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
 def test_resubmitting_a_policy_with_a_different_root_does_not_alter_the_stored_proposal(
-    served: GrpcOrg,
+    grpc_org: GrpcOrg,
 ) -> None:
-    transport, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
+    transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() + DAY)
     transport.put_proposal(proposal)
     transport.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
     assert transport.get_pending().proposals == (proposal,)
 
 
 def test_a_proposal_needs_a_current_administrators_signature_and_an_available_log_key(
-    served: GrpcOrg,
+    grpc_org: GrpcOrg,
 ) -> None:
-    transport, state = served.link("dan"), served.state
+    transport, state = grpc_org.link("dan"), grpc_org.state
     own_root = replace(
         ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
     )
-    coup = proposal_of(served.propose("").policy, own_root, "dan rita", state)
-    for proposal in served.propose(""), coup:
+    coup = proposal_of(grpc_org.propose("").policy, own_root, "dan rita", state)
+    for proposal in grpc_org.propose(""), coup:
         assert error_of(transport.put_proposal, proposal).code == "proposal.not_signed"
-    elsewhere = served.propose(log=witnessed_log(by="mallory"))
+    elsewhere = grpc_org.propose(log=witnessed_log(by="mallory"))
     assert error_of(transport.put_proposal, elsewhere).code == "proposal.log_key"
     assert kept(transport) == []
 
 
-def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) -> None:
-    alices, bob = served.propose("alice"), served.link("bob")
-    served.link("alice").put_proposal(alices)
-    flood = [served.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
+def test_a_flood_of_proposals_displaces_only_its_senders_own(grpc_org: GrpcOrg) -> None:
+    alices, bob = grpc_org.propose("alice"), grpc_org.link("bob")
+    grpc_org.link("alice").put_proposal(alices)
+    flood = [grpc_org.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
     for flooding_proposal in flood:
         bob.put_proposal(flooding_proposal)
     assert {*kept(bob)} == {
@@ -113,65 +113,65 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) ->
 
 
 def test_a_proposal_survives_a_block_of_its_only_signer_and_is_removed_when_it_expires(
-    served: GrpcOrg,
+    grpc_org: GrpcOrg,
 ) -> None:
-    transport, proposal = served.link("dan"), served.propose("carol")
+    transport, proposal = grpc_org.link("dan"), grpc_org.propose("carol")
     transport.put_proposal(proposal)
-    served.block("carol", "alice bob")
+    grpc_org.block("carol", "alice bob")
     for age, expected in (DAY, [proposal.policy.digest]), (PROPOSAL_LIFETIME, []):
-        with served.storage.writing() as transaction:
+        with grpc_org.storage.writing() as transaction:
             maintain_proposals(
-                transaction, MemberDirectory(load_membership(transaction), served.state), at=now() + age
+                transaction, MemberDirectory(load_membership(transaction), grpc_org.state), at=now() + age
             )
         assert kept(transport) == expected
 
 
-def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: GrpcOrg) -> None:
-    transport, _, proposal = served.link("dan"), served.submit_request(), served.propose()
-    served.api._membership.close()  # The call itself must adopt the policy, without the background thread.
+def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(grpc_org: GrpcOrg) -> None:
+    transport, _, proposal = grpc_org.link("dan"), grpc_org.submit_request(), grpc_org.propose()
+    grpc_org.api._membership.close()  # The call itself must adopt the policy, without the background thread.
     transport.put_proposal(proposal)
-    assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
+    assert (grpc_org.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
-def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(served: GrpcOrg) -> None:
-    transport, draft = served.link("dan"), served.propose("", log=witnessed_log(by="log/2"))
-    with served.storage.writing() as transaction:
-        put_drafted(transaction, served.propose(""), at=now())
+def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(grpc_org: GrpcOrg) -> None:
+    transport, draft = grpc_org.link("dan"), grpc_org.propose("", log=witnessed_log(by="log/2"))
+    with grpc_org.storage.writing() as transaction:
+        put_drafted(transaction, grpc_org.propose(""), at=now())
         put_drafted(transaction, draft, at=now())
-    served.block("carol", "alice")
+    grpc_org.block("carol", "alice")
     assert kept(transport) == [draft.policy.digest]
     for name in "alice", "bob":
-        transport.put_proposal(sign_proposal(draft, secret(name), served.state))
-    assert served.state.policy.log.key == key("log/2")
+        transport.put_proposal(sign_proposal(draft, secret(name), grpc_org.state))
+    assert grpc_org.state.policy.log.key == key("log/2")
 
 
-def test_the_first_sender_cannot_evict_a_proposal_that_a_colleague_has_also_signed(served: GrpcOrg) -> None:
-    alice, state = served.link("alice"), served.state
+def test_the_first_sender_cannot_evict_a_proposal_that_a_colleague_has_also_signed(grpc_org: GrpcOrg) -> None:
+    alice, state = grpc_org.link("alice"), grpc_org.state
     root = replace(ROOT, previous=state.root.digest, signers=ROOT.signers[1:])
-    foreseen = proposal_of(served.propose("").policy, root, "alice", state)
+    foreseen = proposal_of(grpc_org.propose("").policy, root, "alice", state)
     alice.put_proposal(foreseen)
-    served.link("bob").put_proposal(sign_proposal(foreseen, secret("bob"), state))
+    grpc_org.link("bob").put_proposal(sign_proposal(foreseen, secret("bob"), state))
     for days in range(1, 2 + MAX_PROPOSALS_PER_CALLER):
-        alice.put_proposal(served.propose("alice", expires=now() + days * DAY))
+        alice.put_proposal(grpc_org.propose("alice", expires=now() + days * DAY))
     assert len(kept(alice)) == MAX_PROPOSALS_PER_CALLER + 1
-    served.link("carol").put_proposal(sign_proposal(foreseen, secret("carol"), state))
-    assert served.state.policy.digest == foreseen.policy.digest
+    grpc_org.link("carol").put_proposal(sign_proposal(foreseen, secret("carol"), state))
+    assert grpc_org.state.policy.digest == foreseen.policy.digest
 
 
-def test_a_proposals_size_is_checked_before_its_signatures(served: GrpcOrg) -> None:
-    large = served.propose("", notes={"long": "x" * (1 << 20)})
-    assert error_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
+def test_a_proposals_size_is_checked_before_its_signatures(grpc_org: GrpcOrg) -> None:
+    large = grpc_org.propose("", notes={"long": "x" * (1 << 20)})
+    assert error_of(grpc_org.link("rita").put_proposal, large).code == "proposal.too_large"
 
 
 def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_adopted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     roles, known = {"alice": {"engineering"}, "bob": {"security"}}, list[bool]()
-    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as grpc_org:
         membership, follow, transport = (
-            served.api._membership,
-            served.writer.reader.follow,
-            served.link("alice"),
+            grpc_org.api._membership,
+            grpc_org.writer.reader.follow,
+            grpc_org.link("alice"),
         )
 
         def call_then_follow(head: LogHead | None, added: Sequence[bytes]) -> None:
@@ -179,26 +179,26 @@ def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_a
             known.append(membership.find_caller(secret("alice/witness").public.raw) is not None)
             follow(head, added)
 
-        with served.storage.writing() as transaction:
+        with grpc_org.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
             store_bootstrap_config(transaction, policy_file, origin="acme/1", log_key=key("log"))
         for name in roles:
-            invitation = served.invite(name)
-            served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
+            invitation = grpc_org.invite(name)
+            grpc_org.link(invitation.key).enroll(enrollment_of(name, invitation.key))
         (draft,) = transport.get_pending().proposals
-        monkeypatch.setattr(served.writer.reader, "follow", call_then_follow)
+        monkeypatch.setattr(grpc_org.writer.reader, "follow", call_then_follow)
         for name in roles:
             transport.put_proposal(sign_proposal(draft, secret(name), None))
         assert set(known) == {True}
 
 
 def test_a_proposal_that_waits_is_not_verified_again(
-    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    served.link("dan").put_proposal(served.propose("alice"))
-    served.block("carol", "alice bob")
-    with served.storage.writing() as transaction, monkeypatch.context() as patch:
-        members, costly = MemberDirectory(load_membership(transaction), served.state), list[object]()
+    grpc_org.link("dan").put_proposal(grpc_org.propose("alice"))
+    grpc_org.block("carol", "alice bob")
+    with grpc_org.storage.writing() as transaction, monkeypatch.context() as patch:
+        members, costly = MemberDirectory(load_membership(transaction), grpc_org.state), list[object]()
         for name in "check_valid_successor", "merge_proposals", "awaited_signers":
             patch.setattr(f"coordinator.membership.membership.{name}", lambda *given: costly.append(given))
         maintain_proposals(transaction, members, at=now())
@@ -211,37 +211,37 @@ def test_a_proposal_that_waits_is_not_verified_again(
 
 @pytest.mark.parametrize("is_stale", [False, True])
 def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_stale(
-    served: GrpcOrg, is_stale: bool
+    grpc_org: GrpcOrg, is_stale: bool
 ) -> None:
     """A proposal for a new log is checked again after every write, also by an older standby."""
-    notes = {**(served.state.policy.notes or {}), "future_setting": True}
-    proposal = served.propose("alice", notes=notes, log=witnessed_log(origin="log.acme.example/2"))
+    notes = {**(grpc_org.state.policy.notes or {}), "future_setting": True}
+    proposal = grpc_org.propose("alice", notes=notes, log=witnessed_log(origin="log.acme.example/2"))
     digest, at = proposal.policy.digest, now() + is_stale * (PROPOSAL_LIFETIME + DAY)
-    with served.storage.writing() as transaction:
+    with grpc_org.storage.writing() as transaction:
         put(transaction, digest, StoredProposal(proposal=proposal, at=now(), accounts=("alice",)))
-        maintain_proposals(transaction, MemberDirectory(load_membership(transaction), served.state), at=at)
+        maintain_proposals(transaction, MemberDirectory(load_membership(transaction), grpc_org.state), at=at)
         assert (digest in load_membership(transaction).proposals) is not is_stale
 
 
-def test_a_caller_has_only_one_proposal_that_inherits_outcomes(served: GrpcOrg) -> None:
+def test_a_caller_has_only_one_proposal_that_inherits_outcomes(grpc_org: GrpcOrg) -> None:
     inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(2))
-    ordinary, alice = served.propose("alice", expires=now() + 9 * DAY), served.link("alice")
+    ordinary, alice = grpc_org.propose("alice", expires=now() + 9 * DAY), grpc_org.link("alice")
     alice.put_proposal(ordinary)
     for origin in ("acme/2", "acme/3"):
-        proposal = served.propose("alice", log=witnessed_log(origin=origin), seen=heads_of(inherited)[-1])
+        proposal = grpc_org.propose("alice", log=witnessed_log(origin=origin), seen=heads_of(inherited)[-1])
         alice.put_proposal(replace(proposal, inherited=inherited))
         assert set(kept(alice)) == {ordinary.policy.digest, proposal.policy.digest}
 
 
 @pytest.mark.slow
 def test_a_new_log_that_inherits_a_full_status_file_passes_through_the_api_and_the_database(
-    served: GrpcOrg,
+    grpc_org: GrpcOrg,
 ) -> None:
-    count = (MAX_STATUS_BYTES_FOR_POLICY - served.state.status_bytes - 1024) // RELEASE_BYTES
+    count = (MAX_STATUS_BYTES_FOR_POLICY - grpc_org.state.status_bytes - 1024) // RELEASE_BYTES
     inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(count))
     changes: dict[str, Any] = {"log": witnessed_log(origin="acme/2"), "seen": heads_of(inherited)[-1]}
-    served.link("alice").put_proposal(replace(served.propose("alice", **changes), inherited=inherited))
-    (pending,) = served.link("bob").get_pending().proposals
-    served.link("bob").put_proposal(sign_proposal(pending, secret("bob"), served.state))
-    first = served.link("carol").read_log("acme/2", 0, wait_seconds=0).entries[0]
+    grpc_org.link("alice").put_proposal(replace(grpc_org.propose("alice", **changes), inherited=inherited))
+    (pending,) = grpc_org.link("bob").get_pending().proposals
+    grpc_org.link("bob").put_proposal(sign_proposal(pending, secret("bob"), grpc_org.state))
+    first = grpc_org.link("carol").read_log("acme/2", 0, wait_seconds=0).entries[0]
     assert read_body(read_entry(first), PolicyEntryBody).inherited == inherited

@@ -190,17 +190,17 @@ def test_invalid_channel_settings_are_reported_without_revealing_the_secret(
 @pytest.mark.slow
 def test_a_channel_that_hangs_does_not_delay_other_channels(tmp_path: Path, database_url: str) -> None:
     stop, settings = threading.Event(), tmp_path / "coordinator.toml"
-    with GrpcOrg(database_url) as served, mail_receiver() as mail:
-        host = served.service_context(settings)
+    with GrpcOrg(database_url) as grpc_org, mail_receiver() as mail:
+        host = grpc_org.service_context(settings)
         with web_receiver(None) as hanging:
             (tmp_path / "secret").write_text(hanging.url)
             server = f'server = "127.0.0.1:{mail.port}"\nsecurity = "plain"'
             settings.write_text(f"[notifications.chat]\n{SLACK}\n[notifications.mail]\n{MAIL}{server}")
-            served.submit_request()
+            grpc_org.submit_request()
             (service,) = start_services({"notifications": SERVICES["notifications"]}, host, stop)
             eventually(lambda: hanging.got and mail.mails)
-            served.link("bob").put_proposal(served.propose("bob"))
-            served.submit_request("2.0")
+            grpc_org.link("bob").put_proposal(grpc_org.propose("bob"))
+            grpc_org.submit_request("2.0")
             eventually(lambda: len(mail.mails) == 3)
             stop.set()
         join_thread(service)
@@ -216,13 +216,13 @@ def test_a_bundle_is_published_only_once_it_is_witnessed_and_written_to_every_di
     tmp_path: Path,
 ) -> None:
     (tmp_path / "blocked").touch()
-    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
-        asked = served.approve(served.submit_request())
-        assert not BundleWriter(served.writer, ()).has_published(asked.digest)
-        served.witness()
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org:
+        asked = grpc_org.approve(grpc_org.submit_request())
+        assert not BundleWriter(grpc_org.writer, ()).has_published(asked.digest)
+        grpc_org.witness()
         for places, expected in ((["web"], True), (["web", "blocked"], False)):
             with closing(
-                BundleWriter(served.writer, [tmp_path / place for place in places])
+                BundleWriter(grpc_org.writer, [tmp_path / place for place in places])
             ) as bundle_writer:
                 bundle_writer.start()
                 assert bundle_writer.has_published(asked.digest) == expected

@@ -15,19 +15,19 @@ from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import join_thread
 
 
-def context_of(served: GrpcOrg) -> ServiceContext:
-    return served.service_context()
+def context_of(grpc_org: GrpcOrg) -> ServiceContext:
+    return grpc_org.service_context()
 
 
 @pytest.mark.slow
 def test_a_subscriber_reads_the_log_from_a_position_and_has_its_own_stored_values(database_url: str) -> None:
-    with GrpcOrg(database_url) as served:
-        served.submit_request()
-        assert [stored.position for stored in context_of(served).entries(1, wait_seconds=0)] == [1, 2]
+    with GrpcOrg(database_url) as grpc_org:
+        grpc_org.submit_request()
+        assert [stored.position for stored in context_of(grpc_org).entries(1, wait_seconds=0)] == [1, 2]
         for note in (b"first", b"second"):
-            context_of(served).put_value("mail", "bookmark", note)
-        assert context_of(served).get_value("mail", "bookmark") == b"second"
-        assert context_of(served).get_value("registry", "bookmark") is None
+            context_of(grpc_org).put_value("mail", "bookmark", note)
+        assert context_of(grpc_org).get_value("mail", "bookmark") == b"second"
+        assert context_of(grpc_org).get_value("registry", "bookmark") is None
 
 
 def test_a_missing_or_crashing_service_does_not_stop_other_services(
@@ -39,8 +39,8 @@ def test_a_missing_or_crashing_service_does_not_stop_other_services(
         "crashing": Mock(side_effect=ZeroDivisionError),
         "honest": Mock(side_effect=lambda _, stop: stop.set()),
     }
-    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
-        for thread in start_services(services, context_of(served), stop):
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org:
+        for thread in start_services(services, context_of(grpc_org), stop):
             join_thread(thread)
     assert stop.is_set()
     assert {record.name for record in caplog.records if record.exc_info} == {

@@ -26,12 +26,12 @@ from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import eventually
 
 
-class Site:
+class ExporterHarness:
     """A coordinator that publishes into a directory, and an exporter that signs releases."""
 
-    def __init__(self, served: GrpcOrg, web: Path) -> None:
-        self.served, self.web, self.bundle_writer = served, web, BundleWriter(served.writer, [web])
-        self.host = ServiceContext(served.writer, self.bundle_writer, Path("coordinator.toml"))
+    def __init__(self, grpc_org: GrpcOrg, web: Path) -> None:
+        self.org, self.web, self.bundle_writer = grpc_org, web, BundleWriter(grpc_org.writer, [web])
+        self.host = ServiceContext(grpc_org.writer, self.bundle_writer, Path("coordinator.toml"))
         self.key, self.failing, self.signed = "first", set[str](), list[str]()
         self.host.expect("signatures")
 
@@ -52,42 +52,42 @@ class Site:
         return files
 
     def release(self, version: str) -> Request:
-        asked = self.served.approve(self.served.submit_request(version))
-        self.served.witness()
+        asked = self.org.approve(self.org.submit_request(version))
+        self.org.witness()
         return asked
 
     def revoke(self, version: str, like: Request) -> None:
-        asked = with_digest(
-            replace(self.served.draft(version), action=Action.REVOKE, artifacts=like.artifacts)
-        )
-        self.served.link("rita").submit(sign(asked, "rita"), ())
-        self.served.approve(asked)
+        asked = with_digest(replace(self.org.draft(version), action=Action.REVOKE, artifacts=like.artifacts))
+        self.org.link("rita").submit(sign(asked, "rita"), ())
+        self.org.approve(asked)
 
     def directories(self) -> set[str]:
         return {path.name for path in self.web.glob("*.signatures")}
 
 
 @pytest.fixture
-def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExporterHarness]:
     monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
     monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_SYNC_WAIT_SECONDS", 0)
-    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
-        yield Site(served, tmp_path / "web")
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org:
+        yield ExporterHarness(grpc_org, tmp_path / "web")
 
 
 @pytest.mark.slow
-def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_revocation(site: Site) -> None:
-    first = site.served.approve(site.served.submit_request("1.0"))
+def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_revocation(
+    site: ExporterHarness,
+) -> None:
+    first = site.org.approve(site.org.submit_request("1.0"))
     site.work()
     assert site.signed == []
-    site.served.witness()
+    site.org.witness()
     assert site.host.published(first.digest).pending_sidecars == (
         PendingSidecar(service="signatures", trouble=""),
     )
     site.release("2.0")
     site.work()
     assert site.directories() == {"widget@1.0.signatures", "widget@2.0.signatures"}
-    published = site.served.link("dan").get_published(first.digest)
+    published = site.org.link("dan").get_published(first.digest)
     assert published.beside == (("signatures/SHA256SUMS.sig", b"first"),)
 
     site.revoke("1.0", first)
@@ -97,7 +97,9 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
 
 
-def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_revocation(site: Site) -> None:
+def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_revocation(
+    site: ExporterHarness,
+) -> None:
     site.failing = {"widget@1.0"}
     first, second = site.release("1.0"), site.release("2.0")
     site.work()
@@ -111,7 +113,7 @@ def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_r
     assert (site.directories(), site.bundle_writer.obstacles()) == ({"widget@2.0.signatures"}, [])
 
 
-def test_a_failed_export_is_retried_with_the_current_key(site: Site) -> None:
+def test_a_failed_export_is_retried_with_the_current_key(site: ExporterHarness) -> None:
     site.failing = {"widget@1.0"}
     site.release("1.0")
     site.work()
@@ -121,7 +123,7 @@ def test_a_failed_export_is_retried_with_the_current_key(site: Site) -> None:
 
 
 def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: ExporterHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first, second = site.release("1.0"), site.release("2.0")
     site.work()
@@ -142,7 +144,7 @@ def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
     assert (site.directories(), site.bundle_writer.obstacles()) == (set(), [])
 
 
-def test_exported_files_are_restored_to_a_deleted_publish_directory(site: Site) -> None:
+def test_exported_files_are_restored_to_a_deleted_publish_directory(site: ExporterHarness) -> None:
     site.release("1.0")
     site.work()
     shutil.rmtree(site.web)
@@ -152,7 +154,7 @@ def test_exported_files_are_restored_to_a_deleted_publish_directory(site: Site) 
 
 
 @pytest.mark.slow
-def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(site: Site) -> None:
+def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(site: ExporterHarness) -> None:
     request = site.release("1.0")
     site.work()
     for made_for, count in ((digest_of(b"the revoked request"), 0), (request.digest, 1)):
@@ -180,8 +182,8 @@ def test_a_symlink_in_place_of_a_sidecar_directory_is_replaced_and_not_followed(
     "path", ["signatures/../../widget.tgz", "tar.gz/x", "signatures", "signatures//etc/x"]
 )
 def test_sidecar_paths_outside_the_known_sidecar_directories_are_dropped(
-    site: Site, monkeypatch: pytest.MonkeyPatch, path: str
+    site: ExporterHarness, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     asked = site.release("1.0")
     monkeypatch.setattr("coordinator.publishing.service_store.read_sidecar_files", lambda *_: {path: b""})
-    assert site.served.link("dan").get_published(asked.digest).beside == ()
+    assert site.org.link("dan").get_published(asked.digest).beside == ()

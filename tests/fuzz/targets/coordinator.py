@@ -88,7 +88,7 @@ class _PromptWriter(Writer):
         return result
 
 
-class _Site:
+class _FuzzedCoordinator:
     """The coordinator under test, with open invitations for erin and for a passkey of dan's."""
 
     def __init__(self, file: Path) -> None:
@@ -135,10 +135,10 @@ class _Site:
 
 
 @cache
-def _site_of(process: int) -> _Site:
+def _site_of(process: int) -> _FuzzedCoordinator:
     """Return a separate coordinator for each process, because SQLite connections must not cross a fork."""
     _DIRECTORY.mkdir(exist_ok=True)  # a copy of this process that failed has removed it
-    return _Site(_DIRECTORY / str(process))
+    return _FuzzedCoordinator(_DIRECTORY / str(process))
 
 
 @contextmanager
@@ -179,7 +179,7 @@ def _write_call(method: str, draft: bytes) -> bytes:
         return draft
 
 
-async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
+async def _call(site: _FuzzedCoordinator, method: str, header: str, message: bytes) -> None:
     async def read() -> bytes:
         return message
 
@@ -290,7 +290,7 @@ def calls() -> Iterator[bytes]:
         yield from (head + draft, head + _write_call(method, draft))
 
 
-async def _fetch(site: _Site, scope: dict[str, Any], body: bytes) -> list[Any]:
+async def _fetch(site: _FuzzedCoordinator, scope: dict[str, Any], body: bytes) -> list[Any]:
     sent = list[Any]()
 
     async def receive() -> dict[str, Any]:

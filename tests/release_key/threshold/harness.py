@@ -82,8 +82,8 @@ class ThresholdHarness:
     is_serving = True
 
     def __init__(self, directory: Path, stack: ExitStack) -> None:
-        self.laptops, self._stack = AgentFactory(directory, stack), stack
-        self.org = self.laptops.org
+        self.agent_factory, self._stack = AgentFactory(directory, stack), stack
+        self.org = self.agent_factory.org
         self.org.now = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=50)
         self.papers = {KEY.id: write_message(MADE)}
         self.troubles: dict[str, str] = {}
@@ -103,7 +103,7 @@ class ThresholdHarness:
         self.org.cosign_checkpoint()
 
     def kept(self, name: str) -> StoredShares:
-        return StoredShares(self.laptops.home(name).directory)
+        return StoredShares(self.agent_factory.home(name).directory)
 
     def messages(self, asked: Request) -> tuple[bytes, ...]:
         return messages_of("acme", asked, POLICY, MADE.public_key)
@@ -115,7 +115,7 @@ class ThresholdHarness:
             MADE.public_key.verify(signature, message)
 
     def host(self, name: str) -> AgentContext:
-        return AgentContext(partial(Agent, self.laptops.home(name), self.laptops.link))
+        return AgentContext(partial(Agent, self.agent_factory.home(name), self.agent_factory.link))
 
     def holder(
         self, name: str = "alice", now: Callable[[], datetime] = lambda: datetime.now(UTC)

@@ -89,7 +89,7 @@ def test_a_holder_refuses_a_revoked_release_even_if_the_coordinator_rolls_back_t
     site.org.release(action="revoke")
     with pytest.raises(QuorumsealError, match="release is not valid"):
         signs(site, holder, asked)
-    site.laptops.link.org = before
+    site.agent_factory.link.org = before
     with pytest.raises(QuorumsealError) as raised:
         signs(site, holder, asked)
     assert raised.value.code == "log.behind"

@@ -203,12 +203,12 @@ def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -
 
 
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
-    with open_agent_factory(tmp_path) as laptops:
-        agent, proposal = laptops.synced("bob"), laptops.org.propose("alice bob")
-        review = review_change(proposal, read_policy_context(agent), at=laptops.org.now)
+    with open_agent_factory(tmp_path) as agent_factory:
+        agent, proposal = agent_factory.synced("bob"), agent_factory.org.propose("alice bob")
+        review = review_change(proposal, read_policy_context(agent), at=agent_factory.org.now)
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
         assert code_of(report) == "proposal.not_adopted"
-        laptops.org.adopt(proposal)
+        agent_factory.org.adopt(proposal)
         assert code_of(report) is None
 
 
@@ -219,12 +219,12 @@ def test_losing_access_is_read_as_adoption_only_if_the_proposal_removes_that_mem
     def shut_out(_: LogPage) -> LogPage:
         raise QuorumsealError("caller.unknown")
 
-    with open_agent_factory(tmp_path) as laptops:
-        agent = laptops.synced("bob")
+    with open_agent_factory(tmp_path) as agent_factory:
+        agent = agent_factory.synced("bob")
         agents = tuple(listed for listed in SETTINGS.agents if listed.name != removed)
-        proposal = laptops.org.propose("alice bob", notes=replace(SETTINGS, agents=agents).to_json())
-        review = review_change(proposal, read_policy_context(agent), at=laptops.org.now)
-        laptops.link.change_page = shut_out
+        proposal = agent_factory.org.propose("alice bob", notes=replace(SETTINGS, agents=agents).to_json())
+        review = review_change(proposal, read_policy_context(agent), at=agent_factory.org.now)
+        agent_factory.link.change_page = shut_out
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=False)
         assert code_of(report) == expected
 
@@ -234,13 +234,13 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
     founded = {name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes")}
     with open_agent_factory(
         tmp_path, root=first.root, expires=default_expiry(datetime.now(UTC)), **founded
-    ) as laptops:
-        agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")
+    ) as agent_factory:
+        agent, log = agent_factory.synced("alice"), replace(first.policy.log, origin="acme/2")
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
-        laptops.link.proposals = [laptops.org.propose("carol", log=log, rules=no_veto)]
+        agent_factory.link.proposals = [agent_factory.org.propose("carol", log=log, rules=no_veto)]
         arguments: Any = Namespace(code=None, yes=True, json=True)
         assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
-        assert len(laptops.link.proposals) == 1
+        assert len(agent_factory.link.proposals) == 1
 
 
 def test_a_team_recovers_from_a_coordinator_that_showed_a_block_to_one_administrator(

@@ -79,7 +79,7 @@ def test_the_previous_release_is_downloaded_only_from_urls_that_the_signer_allow
         people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
         ask_for_next(people)
         assert "baseline-missing" in warnings_of(people)
-        home = people.laptops.home("bob")
+        home = people.agent_factory.home("bob")
         home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/",)))
         assert warnings_of(people) == set()
 
@@ -135,7 +135,7 @@ def test_the_diff_uses_a_local_or_stored_baseline_only_if_its_hash_matches(
     assert changed_lines(people) == ["+"]
     people.link.artifacts[sha256(OLD).digest()] = OLD
     assert changed_lines(people) == ["-", "+"]
-    (people.laptops.home("bob").downloads_directory / sha256(OLD).hexdigest()).write_bytes(NEW)
+    (people.agent_factory.home("bob").downloads_directory / sha256(OLD).hexdigest()).write_bytes(NEW)
     assert changed_lines(people) == ["-", "+"]
 
 

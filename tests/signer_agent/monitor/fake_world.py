@@ -205,7 +205,7 @@ def running_registry(kind: str) -> Iterator[Registry]:
         yield registry
 
 
-class World:
+class MonitorHarness:
     """An organization, its registries, and the agent host of its monitor, which all share one clock."""
 
     def __init__(
@@ -307,8 +307,8 @@ class World:
 @pytest.fixture
 def world(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Iterator[World]:
+) -> Iterator[MonitorHarness]:
     with ExitStack() as servers:
-        created = World(tmp_path, monkeypatch, capsys)
+        created = MonitorHarness(tmp_path, monkeypatch, capsys)
         created.new_registry = lambda kind: servers.enter_context(running_registry(kind))
         yield created

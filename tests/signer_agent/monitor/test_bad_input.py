@@ -20,9 +20,9 @@ from signer_agent.monitor.readers import read_location
 from tests.signer_agent.monitor.fake_world import (
     KINDS,
     LISTING_PATHS,
+    MonitorHarness,
     Page,
     Registry,
-    World,
     commit_of,
     sha256,
 )
@@ -66,7 +66,7 @@ def read(registry: Registry, fetcher: Fetcher) -> tuple[list[str], str]:
     return [item.name for item in listing.items], listing.error
 
 
-def assert_fails_alone(world: World, broken: str, healthy: Registry) -> None:
+def assert_fails_alone(world: MonitorHarness, broken: str, healthy: Registry) -> None:
     """Assert that a location gives exit code 7, and that malware at a healthy location is still found."""
     world.watch(healthy.target(), healthy.target(name="broken", location=broken))
     world.ship(healthy, "1.0.0")
@@ -78,7 +78,7 @@ def assert_fails_alone(world: World, broken: str, healthy: Registry) -> None:
 @each_kind
 @pytest.mark.parametrize("make_page", BAD_PAGES.values(), ids=[*BAD_PAGES])
 def test_a_bad_response_makes_the_check_incomplete_and_does_not_stop_other_locations(
-    world: World, monkeypatch: pytest.MonkeyPatch, kind: str, make_page: Callable[[Registry], Page]
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str, make_page: Callable[[Registry], Page]
 ) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LISTING_BYTES", LIMIT)
     broken = world.add_registry(kind)
@@ -88,7 +88,7 @@ def test_a_bad_response_makes_the_check_incomplete_and_does_not_stop_other_locat
 
 
 @each_kind
-def test_an_unreachable_registry_makes_the_check_incomplete(world: World, kind: str) -> None:
+def test_an_unreachable_registry_makes_the_check_incomplete(world: MonitorHarness, kind: str) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         broken = Registry(kind)
@@ -99,7 +99,7 @@ def test_an_unreachable_registry_makes_the_check_incomplete(world: World, kind: 
 
 @each_kind
 def test_a_registry_timeout_makes_the_check_incomplete(
-    world: World, monkeypatch: pytest.MonkeyPatch, kind: str
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
     registry, finished = world.start(kind, "1.0.0"), threading.Event()
@@ -108,7 +108,9 @@ def test_a_registry_timeout_makes_the_check_incomplete(
     finished.set()
 
 
-def test_endless_pagination_makes_the_check_incomplete(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_endless_pagination_makes_the_check_incomplete(
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("signer_agent.monitor.fetcher.MAX_LOCATION_SECONDS", 0.2)
     registry = world.start("oci", "1.0.0")
     registry.break_listing(
@@ -117,7 +119,7 @@ def test_endless_pagination_makes_the_check_incomplete(world: World, monkeypatch
     world.run(exit_code=7)
 
 
-def test_malware_on_a_later_page_is_found(world: World) -> None:
+def test_malware_on_a_later_page_is_found(world: MonitorHarness) -> None:
     registry = world.start("oci", "1.0.0")
     registry.break_listing(Page(registry.listing().body, headers={"Link": '</page2>; rel="next"'}))
     registry.publish("1.0.1")
@@ -126,7 +128,7 @@ def test_malware_on_a_later_page_is_found(world: World) -> None:
 
 
 @each_kind
-def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: World, kind: str) -> None:
+def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0", "1.1.0")
     world.approve(registry, "1.1.0", "revoke")
     world.expect("critical: * still served.")
@@ -137,7 +139,7 @@ def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: World,
 @each_kind
 @pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\ud800", "3\udc80"], ids=ascii)
 def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_finding(
-    world: World, kind: str, name: str
+    world: MonitorHarness, kind: str, name: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
     registry.builds = {name: "malware", **registry.builds}
@@ -154,7 +156,7 @@ def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_
     "name", ["2\u202e1", "2" * 5000, "2$(id)'", "--2"], ids=["bidi", "long", "shell", "dash"]
 )
 def test_a_misleading_version_name_is_printed_safely_and_can_be_added_to_the_shipped_list(
-    world: World, kind: str, name: str
+    world: MonitorHarness, kind: str, name: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
     registry.publish(name, "malware")
@@ -169,7 +171,7 @@ def test_a_misleading_version_name_is_printed_safely_and_can_be_added_to_the_shi
 @each_kind
 @pytest.mark.parametrize("is_date", [False, True])
 def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
-    world: World, kind: str, is_date: bool
+    world: MonitorHarness, kind: str, is_date: bool
 ) -> None:
     registry, later = world.start(kind, "1.0.0"), datetime.now(UTC) + timedelta(minutes=5)
     registry.break_listing(
@@ -182,7 +184,7 @@ def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
 
 
 @pytest.mark.parametrize("text", ["0", "soon", "-1", "\xb2", "Mon, 01 Jan 2001 00:00:00 GMT"])
-def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: World, text: str) -> None:
+def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: MonitorHarness, text: str) -> None:
     registry, fetcher = world.start("npm", "1.0.0"), Fetcher(world.fetch_prefixes, {})
     registry.break_listing(Page(status=429, headers={"Retry-After": text}))
     assert "429" in read(registry, fetcher)[1]
@@ -191,7 +193,7 @@ def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: World
 
 
 @each_kind_but_oci
-def test_an_unchanged_listing_is_not_sent_again(world: World, kind: str) -> None:
+def test_an_unchanged_listing_is_not_sent_again(world: MonitorHarness, kind: str) -> None:
     registry, fetcher = world.start(kind, "1.0.0"), Fetcher(world.fetch_prefixes, {})
     assert read(registry, fetcher) == read(registry, fetcher)
     registry.publish("1.0.1")
@@ -200,7 +202,7 @@ def test_an_unchanged_listing_is_not_sent_again(world: World, kind: str) -> None
 
 
 @each_kind_but_oci
-def test_a_compressed_listing_is_read(world: World, kind: str) -> None:
+def test_a_compressed_listing_is_read(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0")
     registry.break_listing(Page(gzip.compress(registry.listing().body), headers=GZIP | JSON))
     world.expect()
@@ -208,7 +210,9 @@ def test_a_compressed_listing_is_read(world: World, kind: str) -> None:
 
 @each_kind
 @pytest.mark.parametrize("is_same_host", [False, True])
-def test_no_token_follows_a_redirect(world: World, tmp_path: Path, kind: str, is_same_host: bool) -> None:
+def test_no_token_follows_a_redirect(
+    world: MonitorHarness, tmp_path: Path, kind: str, is_same_host: bool
+) -> None:
     registry = world.start(kind, "1.0.0")
     other, host = registry if is_same_host else world.add_registry(kind), registry.url.removeprefix("http://")
     other.overrides["/moved"] = registry.listing()
@@ -224,7 +228,7 @@ def test_no_token_follows_a_redirect(world: World, tmp_path: Path, kind: str, is
     assert sent["/moved"] is None or (kind, is_same_host) == ("oci", True)
 
 
-def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: World) -> None:
+def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: MonitorHarness) -> None:
     registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
     other.publish("1.0.0")
     registry.break_listing(other.listing())
@@ -234,7 +238,9 @@ def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: World) -> None:
 
 
 @each_kind
-def test_a_private_ip_address_is_refused_unless_the_fetch_setting_allows_it(world: World, kind: str) -> None:
+def test_a_private_ip_address_is_refused_unless_the_fetch_setting_allows_it(
+    world: MonitorHarness, kind: str
+) -> None:
     registry = world.start(kind, "1.0.0")
     world.fetch_prefixes.clear()
     world.run(exit_code=7)
@@ -245,7 +251,7 @@ def test_a_private_ip_address_is_refused_unless_the_fetch_setting_allows_it(worl
 
 
 @each_kind
-def test_a_redirect_to_a_private_address_is_refused(world: World, kind: str) -> None:
+def test_a_redirect_to_a_private_address_is_refused(world: MonitorHarness, kind: str) -> None:
     registry, private = world.start(kind, "1.0.0"), world.new_registry(kind)
     private.publish("1.0.0")
     registry.break_listing(Page(status=302, headers={"Location": private.url + LISTING_PATHS[kind]}))
@@ -253,7 +259,7 @@ def test_a_redirect_to_a_private_address_is_refused(world: World, kind: str) -> 
     assert private.requests == []
 
 
-def test_a_tarball_at_a_private_address_is_refused(world: World) -> None:
+def test_a_tarball_at_a_private_address_is_refused(world: MonitorHarness) -> None:
     registry, private = world.start("npm", "1.0.0"), world.new_registry("npm")
     private.publish("1.0.0")
     registry.break_listing(private.listing())
@@ -261,7 +267,7 @@ def test_a_tarball_at_a_private_address_is_refused(world: World) -> None:
     assert private.requests == []
 
 
-def test_an_html_index_page_is_read(world: World) -> None:
+def test_an_html_index_page_is_read(world: MonitorHarness) -> None:
     registry = world.start("pypi", "1.0+cpu")
     digest = registry.artifact("1.0+cpu").digest.sha256.hex()
     link = f'<a href="../widget-1.0%2Bcpu-py3-none-any.whl#sha256={digest}">harmless.whl</a>'
@@ -271,7 +277,7 @@ def test_an_html_index_page_is_read(world: World) -> None:
     world.expect("unknown: *")
 
 
-def test_an_annotated_tag_is_judged_by_its_commit(world: World) -> None:
+def test_an_annotated_tag_is_judged_by_its_commit(world: MonitorHarness) -> None:
     registry = world.start("git", "1.0")
     registry.builds = {"refs/heads/main": "work", "1.0": "tag object", "1.0^{}": "1.0"}
     world.expect()

@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from quorumseal.policy.shipped_list import Label
-from tests.signer_agent.monitor.fake_world import KINDS, Page, World
+from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page
 
 _WITHOUT_EXTRAS = """
 import sys
@@ -28,7 +28,7 @@ sys.exit(main(sys.argv[1:]))
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_monitor_detects_new_and_replaced_versions_without_an_organization(
-    world: World, kind: str
+    world: MonitorHarness, kind: str
 ) -> None:
     registry = world.add_registry(kind)
     registry.publish("1.0.0")
@@ -45,7 +45,9 @@ def test_the_monitor_detects_new_and_replaced_versions_without_an_organization(
     world.run(exit_code=3, alone=True)
 
 
-def test_the_monitor_runs_without_an_organization_and_without_optional_dependencies(world: World) -> None:
+def test_the_monitor_runs_without_an_organization_and_without_optional_dependencies(
+    world: MonitorHarness,
+) -> None:
     registries = [world.add_registry(kind) for kind in KINDS]
     for registry in registries:
         registry.publish("1.0.0")
@@ -58,14 +60,14 @@ def test_the_monitor_runs_without_an_organization_and_without_optional_dependenc
     assert "6 items at 6 locations" in output
 
 
-def test_a_scoped_npm_package_on_a_private_registry_can_be_monitored(world: World) -> None:
+def test_a_scoped_npm_package_on_a_private_registry_can_be_monitored(world: MonitorHarness) -> None:
     registry = world.add_registry("npm")
     registry.publish("1.0.0")
     registry.overrides["/@acme%2Fwidget"] = registry.listing()
     world.run(f"'npm:@acme/widget {registry.url}/' --accept --yes", exit_code=0, alone=True)
 
 
-def test_a_rollback_of_latest_is_found_without_approvals(world: World) -> None:
+def test_a_rollback_of_latest_is_found_without_approvals(world: MonitorHarness) -> None:
     registry = world.add_registry("npm")
     for version in ("1.0.0", "1.1.0"):
         registry.publish(version)
@@ -77,7 +79,7 @@ def test_a_rollback_of_latest_is_found_without_approvals(world: World) -> None:
 
 
 def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_listing_fails(
-    world: World,
+    world: MonitorHarness,
 ) -> None:
     registry = world.add_registry("pypi")
     registry.publish("1.0")
@@ -89,19 +91,23 @@ def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_list
 
 
 @pytest.mark.parametrize("content", [None, "", "damaged\n", f'["ftp:x", "1", "{"0" * 64}", "kept"]\n'])
-def test_a_missing_or_invalid_shipped_list_makes_the_monitor_fail(world: World, content: str | None) -> None:
+def test_a_missing_or_invalid_shipped_list_makes_the_monitor_fail(
+    world: MonitorHarness, content: str | None
+) -> None:
     if content is not None:
         (world.directory / "shipped.txt").write_text(content)
     world.run(exit_code=2, alone=True)
 
 
-def test_a_damaged_ledger_makes_the_monitor_fail(world: World) -> None:
+def test_a_damaged_ledger_makes_the_monitor_fail(world: MonitorHarness) -> None:
     world.start("pypi", "1.0")
     (world.directory / "monitor.sqlite").write_bytes(b"damaged" * 100)
     assert "ledger" in world.run(exit_code=7).err
 
 
-def test_the_all_option_lists_every_item_with_its_approval_as_text_csv_and_json(world: World) -> None:
+def test_the_all_option_lists_every_item_with_its_approval_as_text_csv_and_json(
+    world: MonitorHarness,
+) -> None:
     registry = world.start("npm")
     request = world.ship(registry, "1.0.0")
     approved_at = world.org.now
@@ -124,14 +130,14 @@ def test_the_all_option_lists_every_item_with_its_approval_as_text_csv_and_json(
 
 
 @pytest.mark.parametrize("option", ["--csv", "--json"])
-def test_an_incomplete_table_has_exit_code_7(world: World, option: str) -> None:
+def test_an_incomplete_table_has_exit_code_7(world: MonitorHarness, option: str) -> None:
     world.start("pypi", "1.0").break_listing(Page(status=500))
     result = world.run(f"--all {option}", exit_code=7)
     assert "Cannot tell" in (result.err if option == "--csv" else result.out)
 
 
 @pytest.mark.parametrize("name", ["=cmd|' /C calc'!A0", "+1", "-1", "@SUM(1)", " =1", 'a";=1', 'a",=1'])
-def test_a_name_cannot_become_a_spreadsheet_formula(world: World, name: str) -> None:
+def test_a_name_cannot_become_a_spreadsheet_formula(world: MonitorHarness, name: str) -> None:
     world.start("pypi", "1.0").files[name] = "malware"
     output = world.run("--all --csv", exit_code=3).out
     rows = list(csv.reader(io.StringIO(output)))

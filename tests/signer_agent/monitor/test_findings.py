@@ -15,7 +15,7 @@ from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.publishers import confirm
 from tests.rules.delivery_helpers import report
-from tests.signer_agent.monitor.fake_world import KINDS, Page, Registry, World, commit_of, content_of
+from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page, Registry, commit_of, content_of
 
 each_kind = pytest.mark.parametrize("kind", KINDS)
 each_kind_with_tags = pytest.mark.parametrize("kind", ["npm", "git", "oci"])
@@ -25,13 +25,13 @@ def point_latest(registry: Registry, version: str) -> None:
     (registry.dist_tags if registry.kind == "npm" else registry.builds)["latest"] = version
 
 
-def lifts(world: World) -> frozenset[str]:
+def lifts(world: MonitorHarness) -> frozenset[str]:
     return frozenset(outcome.commit for outcome in revocations_of(world.org.state, world.org.store))
 
 
 @each_kind
 def test_an_unapproved_version_stays_a_finding_after_its_removal_until_it_is_listed(
-    world: World, kind: str
+    world: MonitorHarness, kind: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
     world.expect()
@@ -46,7 +46,7 @@ def test_an_unapproved_version_stays_a_finding_after_its_removal_until_it_is_lis
 
 
 @each_kind
-def test_replaced_bytes_stay_a_finding_after_they_are_restored(world: World, kind: str) -> None:
+def test_replaced_bytes_stay_a_finding_after_they_are_restored(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0")
     world.expect()
     registry.publish("1.0.0", "malware")
@@ -56,19 +56,21 @@ def test_replaced_bytes_stay_a_finding_after_they_are_restored(world: World, kin
 
 
 @each_kind
-def test_other_bytes_under_an_approved_version_are_found_by_the_first_check(world: World, kind: str) -> None:
+def test_other_bytes_under_an_approved_version_are_found_by_the_first_check(
+    world: MonitorHarness, kind: str
+) -> None:
     world.start(kind, "1.0.0").publish("1.0.0", "malware")
     world.expect("critical: *1.0.0* was not approved.")
 
 
 @each_kind
-def test_approved_bytes_under_another_version_are_critical(world: World, kind: str) -> None:
+def test_approved_bytes_under_another_version_are_critical(world: MonitorHarness, kind: str) -> None:
     world.start(kind, "1.0.0").publish("9.9.9", "1.0.0")
     world.expect("critical: *9.9.9* *approved*")
 
 
 @each_kind
-def test_a_later_approval_ends_a_finding_and_is_shown_as_late(world: World, kind: str) -> None:
+def test_a_later_approval_ends_a_finding_and_is_shown_as_late(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0")
     registry.publish("1.0.1")
     world.expect("critical: *1.0.1*")
@@ -77,7 +79,7 @@ def test_a_later_approval_ends_a_finding_and_is_shown_as_late(world: World, kind
     assert [row.is_late for row in world.check().rows] == [False, True]
 
 
-def test_an_approval_during_the_check_causes_no_finding(world: World) -> None:
+def test_an_approval_during_the_check_causes_no_finding(world: MonitorHarness) -> None:
     registry = world.start("pypi")
     registry.publish("1.0.0")
     world.on_sync = lambda: world.approve(registry, "1.0.0")
@@ -89,7 +91,7 @@ def test_an_approval_during_the_check_causes_no_finding(world: World) -> None:
     "name", ["1.0", "v1", "v1.0", "v1.0-fix", "latest", "refs/heads/v1", "refs/heads/v1.0"]
 )
 def test_an_unapproved_commit_under_a_ref_named_like_an_approved_version_is_critical(
-    world: World, name: str, tags_start_requests: bool | None
+    world: MonitorHarness, name: str, tags_start_requests: bool | None
 ) -> None:
     registry = world.start("git", tags_start_requests=tags_start_requests)
     world.approve(registry, "1.0")
@@ -99,7 +101,7 @@ def test_an_unapproved_commit_under_a_ref_named_like_an_approved_version_is_crit
     world.expect(f"critical: The * {name.removeprefix('refs/heads/')} of *approved*")
 
 
-def test_the_advice_for_a_moved_tag_restores_it(world: World) -> None:
+def test_the_advice_for_a_moved_tag_restores_it(world: MonitorHarness) -> None:
     registry = world.start("git", "1.0")
     world.expect()
     registry.publish("1.0", "malware")
@@ -107,7 +109,7 @@ def test_the_advice_for_a_moved_tag_restores_it(world: World) -> None:
     assert world.check().findings[0].commands == (command,)
 
 
-def test_a_tag_that_starts_a_request_is_ignored_until_its_version_is_approved(world: World) -> None:
+def test_a_tag_that_starts_a_request_is_ignored_until_its_version_is_approved(world: MonitorHarness) -> None:
     registry = world.start("git", "1.0", tags_start_requests=True)
     registry.builds |= {"v1.1": "1.1", "v1.2": "malware"}
     world.expect()
@@ -117,7 +119,7 @@ def test_a_tag_that_starts_a_request_is_ignored_until_its_version_is_approved(wo
     assert not any(row.is_late for row in world.check().rows)
 
 
-def test_moving_a_tag_listed_as_kept_is_critical_even_if_tags_start_requests(world: World) -> None:
+def test_moving_a_tag_listed_as_kept_is_critical_even_if_tags_start_requests(world: MonitorHarness) -> None:
     registry = world.start("git", "1.0")
     registry.publish("v0.9")
     world.acknowledge(Label.KEPT)
@@ -129,12 +131,12 @@ def test_moving_a_tag_listed_as_kept_is_critical_even_if_tags_start_requests(wor
 
 @pytest.mark.parametrize("build", ["malware", "1.0"])
 @pytest.mark.parametrize("name", ["widget-1.0-1-py3-none-any.whl", "widget-9.9-py3-none-nightly.any.whl"])
-def test_an_added_wheel_is_critical(world: World, name: str, build: str) -> None:
+def test_an_added_wheel_is_critical(world: MonitorHarness, name: str, build: str) -> None:
     world.start("pypi", "1.0").files[name] = build
     world.expect(f"critical: The file {name} *")
 
 
-def test_an_approved_artifact_that_the_target_does_not_select_is_critical(world: World) -> None:
+def test_an_approved_artifact_that_the_target_does_not_select_is_critical(world: MonitorHarness) -> None:
     registry = world.start("pypi")
     internal = subject("widget-1.0.tar.gz", content_of("pypi", "internal"))
     world.ship(registry, "1.0", artifacts=(registry.artifact("1.0"), internal))
@@ -142,7 +144,7 @@ def test_an_approved_artifact_that_the_target_does_not_select_is_critical(world:
     world.expect("critical: The file widget-1.0.tar.gz * was not approved.")
 
 
-def test_an_image_may_have_every_tag_that_fits_its_version(world: World) -> None:
+def test_an_image_may_have_every_tag_that_fits_its_version(world: MonitorHarness) -> None:
     registry = world.start("oci", "1.4.2")
     registry.builds |= dict.fromkeys(["v1.4.2", "1.4", "1", "1.4.2-alpine", "latest"], "1.4.2")
     registry.publish(f"sha256-{'0' * 64}.sig", "signature")
@@ -151,7 +153,7 @@ def test_an_image_may_have_every_tag_that_fits_its_version(world: World) -> None
     world.expect("critical: The tag 1.4.20 * has approved bytes, but its name does not fit widget@1.4.2.")
 
 
-def test_an_image_that_was_approved_for_another_repository_is_critical(world: World) -> None:
+def test_an_image_that_was_approved_for_another_repository_is_critical(world: MonitorHarness) -> None:
     registry = world.start("oci")
     debug = replace(registry.artifact("debug"), name="debug", uri="oci://ci.acme.example/debug:1")
     world.approve(registry, "1.0", artifacts=(debug, registry.artifact("1.0")))
@@ -159,13 +161,13 @@ def test_an_image_that_was_approved_for_another_repository_is_critical(world: Wo
     world.expect("critical: * was not approved.")
 
 
-def test_a_break_glass_release_is_critical_at_a_target_that_forbids_it(world: World) -> None:
+def test_a_break_glass_release_is_critical_at_a_target_that_forbids_it(world: MonitorHarness) -> None:
     registry = world.start("pypi")
     world.ship(registry, "1.0", "break-glass")
     world.expect("critical: * was not approved.")
 
 
-def test_an_expired_break_glass_release_is_critical_until_it_is_ratified(world: World) -> None:
+def test_an_expired_break_glass_release_is_critical_until_it_is_ratified(world: MonitorHarness) -> None:
     registry = world.start("npm", break_glass=True)
     emergency = world.ship(registry, "1.0.0", "break-glass")
     world.expect()
@@ -179,7 +181,7 @@ def test_an_expired_break_glass_release_is_critical_until_it_is_ratified(world: 
 
 
 @pytest.mark.parametrize("dist", [None, [], {"tarball": "\ud800", "integrity": {"a": 1}}, {"integrity": 1}])
-def test_a_malformed_npm_version_is_critical_and_hides_nothing(world: World, dist: object) -> None:
+def test_a_malformed_npm_version_is_critical_and_hides_nothing(world: MonitorHarness, dist: object) -> None:
     registry = world.start("npm", "1.0.0")
     registry.builds = {"0.1.0": "0.1.0", **registry.builds, "1.0.1": "1.0.1"}
     registry.metadata["0.1.0"] = {"dist": dist}
@@ -194,7 +196,7 @@ def test_a_malformed_npm_version_is_critical_and_hides_nothing(world: World, dis
 @each_kind
 @pytest.mark.parametrize(("action", "words"), [("revoke", "was revoked"), ("hold", "is on hold")])
 def test_a_revoked_or_held_release_is_critical_until_that_is_lifted(
-    world: World, kind: str, action: str, words: str
+    world: MonitorHarness, kind: str, action: str, words: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
     world.expect()
@@ -206,7 +208,7 @@ def test_a_revoked_or_held_release_is_critical_until_that_is_lifted(
 
 
 @pytest.mark.parametrize("kind", ["npm", "pypi"])
-def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: World, kind: str) -> None:
+def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0", "1.1.0", "1.2.0")
     world.approve(registry, "1.0.0", "revoke")
     world.approve(registry, "1.1.0", "revoke")
@@ -221,7 +223,7 @@ def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: World
 @each_kind
 @pytest.mark.parametrize("was_approved", [False, True])
 def test_a_revoked_release_is_critical_even_if_it_is_listed_as_kept(
-    world: World, kind: str, was_approved: bool
+    world: MonitorHarness, kind: str, was_approved: bool
 ) -> None:
     registry = world.start(kind)
     world.ship(registry, "1.0.0", "release" if was_approved else "break-glass")
@@ -231,7 +233,7 @@ def test_a_revoked_release_is_critical_even_if_it_is_listed_as_kept(
     world.expect("critical: * was revoked*, but is still served.")
 
 
-def test_an_item_listed_as_bad_stays_critical_after_it_is_approved(world: World) -> None:
+def test_an_item_listed_as_bad_stays_critical_after_it_is_approved(world: MonitorHarness) -> None:
     registry = world.start("pypi")
     registry.publish("1.0")
     world.acknowledge(Label.BAD)
@@ -251,7 +253,7 @@ def test_an_item_listed_as_bad_stays_critical_after_it_is_approved(world: World)
     ],
 )
 def test_approved_bytes_with_other_metadata_are_critical(
-    world: World, metadata: dict[str, object], field: str
+    world: MonitorHarness, metadata: dict[str, object], field: str
 ) -> None:
     registry = world.start("npm", "1.0.0")
     world.expect()
@@ -259,14 +261,14 @@ def test_approved_bytes_with_other_metadata_are_critical(
     world.expect(f"critical: * has approved bytes, but the registry's metadata differs * in: {field}.")
 
 
-def test_a_second_digest_in_the_integrity_value_is_critical(world: World) -> None:
+def test_a_second_digest_in_the_integrity_value_is_critical(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0")
     dist = json.loads(registry.listing().body)["versions"]["1.0.0"]["dist"]
     registry.metadata["1.0.0"] = {"dist": {**dist, "integrity": f"{dist['integrity']} sha512-AAAA"}}
     world.expect("critical: * in: digest.")
 
 
-def test_an_npm_version_that_came_and_went_between_two_checks_is_critical(world: World) -> None:
+def test_an_npm_version_that_came_and_went_between_two_checks_is_critical(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0")
     world.expect()
     registry.removed.append("1.0.1")
@@ -279,7 +281,7 @@ def test_an_npm_version_that_came_and_went_between_two_checks_is_critical(world:
 
 @pytest.mark.parametrize("page", [Page(status=404), Page(b"<html>Log in</html>")])
 def test_a_failed_download_is_incomplete_only_for_an_approved_version_and_is_retried(
-    world: World, page: Page
+    world: MonitorHarness, page: Page
 ) -> None:
     registry = world.start("npm", "1.0.0")
     registry.overrides = {"/tarballs/1.0.0": page, "/tarballs/1.0.1": page}
@@ -292,7 +294,7 @@ def test_a_failed_download_is_incomplete_only_for_an_approved_version_and_is_ret
 
 @each_kind_with_tags
 @pytest.mark.parametrize("remedy", ["restore", "revoke"])
-def test_moving_latest_back_is_critical(world: World, kind: str, remedy: str) -> None:
+def test_moving_latest_back_is_critical(world: MonitorHarness, kind: str, remedy: str) -> None:
     registry = world.start(kind, "1.0.0", "1.1.0")
     for version in ("1.0.0", "1.1.0"):
         point_latest(registry, version)
@@ -307,7 +309,7 @@ def test_moving_latest_back_is_critical(world: World, kind: str, remedy: str) ->
     world.expect()
 
 
-def test_a_tag_that_moves_forward_during_an_incomplete_check_is_not_a_rollback(world: World) -> None:
+def test_a_tag_that_moves_forward_during_an_incomplete_check_is_not_a_rollback(world: MonitorHarness) -> None:
     registry = world.start("oci", "1.0.0", "1.1.0")
     point_latest(registry, "1.0.0")
     world.expect()
@@ -317,7 +319,7 @@ def test_a_tag_that_moves_forward_during_an_incomplete_check_is_not_a_rollback(w
 
 
 @each_kind_with_tags
-def test_a_backport_and_a_rejected_request_cause_no_finding(world: World, kind: str) -> None:
+def test_a_backport_and_a_rejected_request_cause_no_finding(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0", "2.0.0")
     world.org.reject(
         world.org.submit_request(version="2.1.0", artifacts=(registry.artifact("2.1.0"),)), "carol"
@@ -328,7 +330,7 @@ def test_a_backport_and_a_rejected_request_cause_no_finding(world: World, kind: 
         world.expect()
 
 
-def test_the_bytes_of_a_rejected_or_open_request_are_not_approved(world: World) -> None:
+def test_the_bytes_of_a_rejected_or_open_request_are_not_approved(world: MonitorHarness) -> None:
     registry = world.start("pypi")
     registry.publish("1.0")
     request = world.org.approve(world.org.submit_request(artifacts=(registry.artifact("1.0"),)), "alice")
@@ -337,7 +339,9 @@ def test_the_bytes_of_a_rejected_or_open_request_are_not_approved(world: World) 
     world.expect("critical: * was not approved.")
 
 
-def test_a_release_that_a_new_log_dropped_is_critical_until_it_is_listed_as_kept(world: World) -> None:
+def test_a_release_that_a_new_log_dropped_is_critical_until_it_is_listed_as_kept(
+    world: MonitorHarness,
+) -> None:
     world.start("pypi", "1.0")
     world.org.change()
     proposal = world.org.propose(log=witnessed_log(origin="log.acme.example/2"), seen=FIRST_HEAD)
@@ -347,7 +351,7 @@ def test_a_release_that_a_new_log_dropped_is_critical_until_it_is_listed_as_kept
     world.expect()
 
 
-def test_two_products_can_share_a_location(world: World) -> None:
+def test_two_products_can_share_a_location(world: MonitorHarness) -> None:
     registry = world.add_registry("pypi")
     world.watch(registry.target(), registry.target(name="gadget", product="gadget"))
     world.ship(registry, "1.0")
@@ -359,14 +363,14 @@ def test_two_products_can_share_a_location(world: World) -> None:
     world.expect("critical: *2.0* was revoked*", "critical: *3.0* was not approved.")
 
 
-def test_unapproved_bytes_are_critical_even_with_a_delivery_receipt(world: World) -> None:
+def test_unapproved_bytes_are_critical_even_with_a_delivery_receipt(world: MonitorHarness) -> None:
     registry = world.start("pypi", publisher="pub")
     report(world.org, world.approve(registry, "1.0"), "started delivered", target="pypi")
     registry.publish("1.0", "malware")
     world.expect("critical: * was not approved.")
 
 
-def test_an_approved_item_without_a_started_receipt_is_a_warning(world: World) -> None:
+def test_an_approved_item_without_a_started_receipt_is_a_warning(world: MonitorHarness) -> None:
     registry = world.start("pypi", publisher="pub")
     request = world.ship(registry, "1.0")
     world.expect("warning: * Someone else may have credentials.")
@@ -374,7 +378,7 @@ def test_an_approved_item_without_a_started_receipt_is_a_warning(world: World) -
     world.expect()
 
 
-def test_a_delivery_that_is_not_served_after_an_hour_is_a_warning(world: World) -> None:
+def test_a_delivery_that_is_not_served_after_an_hour_is_a_warning(world: MonitorHarness) -> None:
     registry = world.start("pypi", publisher="pub")
     for request in (world.ship(registry, "1.0"), world.approve(registry, "1.1")):
         report(world.org, request, "started delivered", target="pypi")
@@ -385,7 +389,7 @@ def test_a_delivery_that_is_not_served_after_an_hour_is_a_warning(world: World) 
     world.expect()
 
 
-def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: World) -> None:
+def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: MonitorHarness) -> None:
     registry = world.start("pypi", publisher="pub")
     report(world.org, world.ship(registry, "1.0"), "started", target="pypi")
     world.org.change()
@@ -396,7 +400,7 @@ def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: World) ->
     world.expect()
 
 
-def test_a_withdrawn_or_removed_item_is_a_warning_that_is_shown_once(world: World) -> None:
+def test_a_withdrawn_or_removed_item_is_a_warning_that_is_shown_once(world: MonitorHarness) -> None:
     registry = world.start("pypi", "1.0.0", "1.1.0")
     registry.publish("0.9.0")
     world.acknowledge(Label.KEPT)
@@ -407,7 +411,7 @@ def test_a_withdrawn_or_removed_item_is_a_warning_that_is_shown_once(world: Worl
     assert "yanked" not in world.run(exit_code=0).out
 
 
-def test_malware_is_found_while_the_coordinator_is_unreachable(world: World) -> None:
+def test_malware_is_found_while_the_coordinator_is_unreachable(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0")
     world.sync_error = UserFacingError("coordinator.unreachable", "The coordinator is unreachable", "Wait.")
     world.run(exit_code=0)
@@ -415,13 +419,13 @@ def test_malware_is_found_while_the_coordinator_is_unreachable(world: World) -> 
     assert "1.0.1" in world.run(exit_code=3).out
 
 
-def test_a_log_that_fails_verification_makes_the_check_incomplete(world: World) -> None:
+def test_a_log_that_fails_verification_makes_the_check_incomplete(world: MonitorHarness) -> None:
     world.start("pypi", "1.0")
     world.sync_error = UserFacingError("log.fork", "The log has forked", "Investigate.")
     world.run(exit_code=7)
 
 
-def test_a_stale_log_makes_the_check_incomplete(world: World) -> None:
+def test_a_stale_log_makes_the_check_incomplete(world: MonitorHarness) -> None:
     world.start("pypi", "1.0")
     world.org.now += 2 * DAY - 5 * MINUTE
     world.expect()
@@ -429,14 +433,16 @@ def test_a_stale_log_makes_the_check_incomplete(world: World) -> None:
     world.expect("unknown: The log has had no entry for two days*")
 
 
-def test_a_policy_without_readable_targets_makes_the_check_incomplete(world: World) -> None:
+def test_a_policy_without_readable_targets_makes_the_check_incomplete(world: MonitorHarness) -> None:
     world.run(exit_code=7)
     world.start("pypi", "1.0")
     world.org.change_by_newer_version()
     world.run(exit_code=7)
 
 
-def test_accept_drafts_new_items_as_bad_and_the_unsigned_draft_clears_no_finding(world: World) -> None:
+def test_accept_drafts_new_items_as_bad_and_the_unsigned_draft_clears_no_finding(
+    world: MonitorHarness,
+) -> None:
     registry = world.start("pypi", "1.0")
     registry.publish("0.9")
     world.check()
@@ -450,7 +456,7 @@ def test_accept_drafts_new_items_as_bad_and_the_unsigned_draft_clears_no_finding
     world.expect("critical: *0.9.1*", "critical: *0.9-*")
 
 
-def test_accept_refuses_if_the_list_is_withheld(world: World) -> None:
+def test_accept_refuses_if_the_list_is_withheld(world: MonitorHarness) -> None:
     world.start("pypi", "1.0").publish("1.1")
     world.acknowledge(Label.BAD)
     world.storage.clear()

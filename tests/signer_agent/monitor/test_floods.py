@@ -12,7 +12,7 @@ from quorumseal.policy.shipped_list import Label
 from signer_agent.monitor.items import Item
 from signer_agent.monitor.ledger import Ledger, Sighting
 from tests.harness.documents import START
-from tests.signer_agent.monitor.fake_world import World, commit_of
+from tests.signer_agent.monitor.fake_world import MonitorHarness, commit_of
 
 
 def lines_run_by(action: Callable[[], object]) -> int:
@@ -33,7 +33,7 @@ def lines_run_by(action: Callable[[], object]) -> int:
 
 @pytest.mark.parametrize("name", ["v9.{}", "1-{}", "1.0-{}"])
 def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
-    world: World, name: str
+    world: MonitorHarness, name: str
 ) -> None:
     registry, costs = world.start("git", "1.0"), []
     registry.builds |= {name.format(number): "malware" for number in range(1000)}
@@ -46,7 +46,7 @@ def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
 
 
 @pytest.mark.parametrize("label", [None, Label.KEPT])
-def test_the_cost_of_a_tag_that_moves_often_is_linear(world: World, label: Label | None) -> None:
+def test_the_cost_of_a_tag_that_moves_often_is_linear(world: MonitorHarness, label: Label | None) -> None:
     registry, costs = world.start("git", "1.0"), []
     ledger = Ledger(world.directory / "monitor.sqlite")
     for moves in (500, 2000):
@@ -62,7 +62,7 @@ def test_the_cost_of_a_tag_that_moves_often_is_linear(world: World, label: Label
     assert costs[1] < costs[0] * 5
 
 
-def test_a_flood_of_tags_does_not_push_a_moved_tag_off_the_screen(world: World) -> None:
+def test_a_flood_of_tags_does_not_push_a_moved_tag_off_the_screen(world: MonitorHarness) -> None:
     registry = world.start("git", "1.0")
     world.check()
     registry.publish("1.0", "malware")
@@ -75,7 +75,7 @@ def test_a_flood_of_tags_does_not_push_a_moved_tag_off_the_screen(world: World) 
 
 @pytest.mark.parametrize("kind", ["git", "oci", "npm"])
 def test_too_many_items_are_critical_and_end_no_finding(
-    world: World, monkeypatch: pytest.MonkeyPatch, kind: str
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     for module in ("readers", "check"):
         monkeypatch.setattr(f"signer_agent.monitor.{module}.MAX_ITEMS", 10)
@@ -88,7 +88,7 @@ def test_too_many_items_are_critical_and_end_no_finding(
     assert "was revoked, but is still served" in findings
 
 
-def test_dist_tags_do_not_multiply_large_metadata_in_the_ledger(world: World) -> None:
+def test_dist_tags_do_not_multiply_large_metadata_in_the_ledger(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0")
     registry.publish("1.0.1")
     registry.metadata["1.0.1"] = {"dependencies": {"evil": "x" * 100_000}, "dist": {"tarball": "x" * 100_000}}

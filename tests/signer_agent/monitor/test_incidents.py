@@ -67,7 +67,7 @@ staging = "{images}/staging"
 
 
 @dataclass
-class World:
+class AttackedRegistries:
     """An organization with one approved release in four registries, and an attacker who can write to them.
 
     Each attack returns the start of the sentence that must report it.
@@ -129,7 +129,7 @@ class World:
         self.push_image(f"{self.images}/widget:{VERSION}")
         return f"The tag {VERSION} of oci:{self.images}/widget"
 
-    def assert_reported(self, *attacks: Callable[["World"], str]) -> None:
+    def assert_reported(self, *attacks: Callable[["AttackedRegistries"], str]) -> None:
         """Run attacks while the monitor runs, and assert that it announces them within two checks."""
         start = len(self.auditor.receiver.events)
         subjects = [attack(self) for attack in attacks]
@@ -157,16 +157,16 @@ class World:
 
 
 INCIDENTS = (
-    World.publish_new_version,
-    World.publish_older_line,
-    World.add_wheel,
-    World.move_git_tag,
-    World.replace_image_tag,
+    AttackedRegistries.publish_new_version,
+    AttackedRegistries.publish_older_line,
+    AttackedRegistries.add_wheel,
+    AttackedRegistries.move_git_tag,
+    AttackedRegistries.replace_image_tag,
 )
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[AttackedRegistries]:
     if missing := [name for name in ("crane", "docker-registry", "git", "curl") if not shutil.which(name)]:
         pytest.skip(f"replays of incidents, for lack of {', '.join(missing)}")
     directory, images = tmp_path_factory.mktemp("registries"), free_address()
@@ -185,7 +185,9 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
         auditor = Auditor(team, receiver, [npm.url, pypi.url, git, f"oci://{images}"])
         team.stop()
         packument = directory / "npm/storage/@acme/widget/package.json"
-        world = World(team, auditor, team.serve(), npm, packument, pypi, git, images, team.computer("alice"))
+        world = AttackedRegistries(
+            team, auditor, team.serve(), npm, packument, pypi, git, images, team.computer("alice")
+        )
         npm.log_in(world.home)
         world.run("git init -q; git commit -q --allow-empty -m widget; git rev-parse HEAD > git-commit.txt")
         world.push_image(f"{images}/staging:1")
@@ -204,11 +206,15 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
 
 
 @pytest.mark.parametrize("incident", INCIDENTS)
-def test_an_incident_is_announced_within_two_checks(world: World, incident: Callable[[World], str]) -> None:
+def test_an_incident_is_announced_within_two_checks(
+    world: AttackedRegistries, incident: Callable[[AttackedRegistries], str]
+) -> None:
     world.assert_reported(incident)
 
 
-def test_the_next_check_announces_all_incidents_after_the_coordinator_has_stopped(world: World) -> None:
+def test_the_next_check_announces_all_incidents_after_the_coordinator_has_stopped(
+    world: AttackedRegistries,
+) -> None:
     with world.auditor.between_two_checks():
         world.team.stop()
         start, subjects = len(world.auditor.receiver.events), [attack(world) for attack in INCIDENTS]
@@ -217,7 +223,9 @@ def test_the_next_check_announces_all_incidents_after_the_coordinator_has_stoppe
     world.assert_announced(subjects, start, end)
 
 
-def test_the_next_check_announces_all_incidents_while_the_coordinator_hangs(world: World) -> None:
+def test_the_next_check_announces_all_incidents_while_the_coordinator_hangs(
+    world: AttackedRegistries,
+) -> None:
     with world.auditor.between_two_checks():
         world.coordinator.send_signal(signal.SIGSTOP)
         start, subjects = len(world.auditor.receiver.events), [attack(world) for attack in INCIDENTS]
@@ -227,7 +235,7 @@ def test_the_next_check_announces_all_incidents_while_the_coordinator_hangs(worl
 
 
 def test_an_agent_that_starts_without_a_coordinator_announces_an_incident_in_its_first_check(
-    world: World,
+    world: AttackedRegistries,
 ) -> None:
     world.auditor.stop()
     world.team.stop()
@@ -239,7 +247,7 @@ def test_an_agent_that_starts_without_a_coordinator_announces_an_incident_in_its
 
 
 def test_a_version_that_is_removed_between_two_checks_is_found_only_if_the_registry_keeps_its_time(
-    world: World,
+    world: AttackedRegistries,
 ) -> None:
     """The public npm registry keeps the ``time`` entry of a removed version, but Verdaccio deletes it."""
     with world.auditor.between_two_checks():
@@ -258,7 +266,7 @@ def test_a_version_that_is_removed_between_two_checks_is_found_only_if_the_regis
     assert "published and removed" in world.findings_about(subject)[0]["text"]
 
 
-def test_an_npm_version_stays_a_finding_after_the_attacker_removes_it(world: World) -> None:
+def test_an_npm_version_stays_a_finding_after_the_attacker_removes_it(world: AttackedRegistries) -> None:
     subject = world.publish_older_line()
     assert world.findings_about(subject)
     world.run(f"npm unpublish @acme/widget@{subject.split()[2]}")
@@ -267,7 +275,7 @@ def test_an_npm_version_stays_a_finding_after_the_attacker_removes_it(world: Wor
 
 
 def test_the_npm_commands_restore_the_tags_and_deprecate_the_version_but_the_finding_stays(
-    world: World,
+    world: AttackedRegistries,
 ) -> None:
     world.publish_older_line()
     version = (subject := world.publish_new_version()).split()[2]
@@ -278,7 +286,9 @@ def test_the_npm_commands_restore_the_tags_and_deprecate_the_version_but_the_fin
     assert [finding["text"] for finding in world.findings_about(subject)] == [f"{subject} was not approved."]
 
 
-def test_the_git_and_crane_commands_restore_the_approved_content_but_the_findings_stay(world: World) -> None:
+def test_the_git_and_crane_commands_restore_the_approved_content_but_the_findings_stay(
+    world: AttackedRegistries,
+) -> None:
     subjects = world.move_git_tag(), world.replace_image_tag()
     world.repair(*subjects)
     assert world.run(f"git ls-remote {world.git} v{VERSION}").split()[0] == world.run("cat git-commit.txt")
@@ -289,13 +299,15 @@ def test_the_git_and_crane_commands_restore_the_approved_content_but_the_finding
         assert endings == {"moved to unapproved content. That content is no longer served."}
 
 
-def test_the_git_commands_delete_references_that_no_release_explains(world: World) -> None:
+def test_the_git_commands_delete_references_that_no_release_explains(world: AttackedRegistries) -> None:
     world.run(f"git push -q {world.git} HEAD:refs/tags/v9 HEAD:refs/heads/v1.4.9")
     world.repair(f"The tag v9 of git:{world.git}", f"The branch v1.4.9 of git:{world.git}")
     assert world.run(f"git ls-remote {world.git} v9 v1.4.9") == ""
 
 
-def test_the_advice_names_the_digest_for_a_registry_that_cannot_delete_tags(world: World) -> None:
+def test_the_advice_names_the_digest_for_a_registry_that_cannot_delete_tags(
+    world: AttackedRegistries,
+) -> None:
     """Version 2 of docker-registry is such a registry."""
     world.push_image(f"{world.images}/widget:9.9.9")
     (finding,) = world.findings_about(f"The tag 9.9.9 of oci:{world.images}/widget")
@@ -304,7 +316,7 @@ def test_the_advice_names_the_digest_for_a_registry_that_cannot_delete_tags(worl
     assert world.run(f"crane ls {world.images}/widget") == VERSION
 
 
-def test_the_crane_command_deletes_only_the_unexpected_tag(world: World, tmp_path: Path) -> None:
+def test_the_crane_command_deletes_only_the_unexpected_tag(world: AttackedRegistries, tmp_path: Path) -> None:
     with serving(address := free_address(), tmp_path, "crane", "registry", "serve", "--address", address):
         world.push_image(f"{address}/widget:1.0")
         world.team.run("maintainer", f"monitor oci:{address}/widget --accept --yes")

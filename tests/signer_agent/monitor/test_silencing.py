@@ -10,11 +10,11 @@ from quorumseal.policy.shipped_list import Label, read_shipped
 from signer_agent.monitor.findings import Status
 from signer_agent.monitor.ledger import Ledger, Sightings
 from signer_agent.monitor.npm import read_packument
-from tests.signer_agent.monitor.fake_world import Page, World
+from tests.signer_agent.monitor.fake_world import MonitorHarness, Page
 
 
 def test_a_dist_tag_that_points_to_a_revoked_version_is_critical_even_if_it_is_deprecated(
-    world: World,
+    world: MonitorHarness,
 ) -> None:
     registry = world.start("npm", "1.0.0", "1.1.0")
     world.approve(registry, "1.1.0", "revoke")
@@ -26,7 +26,7 @@ def test_a_dist_tag_that_points_to_a_revoked_version_is_critical_even_if_it_is_d
     world.expect()
 
 
-def test_moving_latest_back_from_a_release_that_is_only_on_hold_is_critical(world: World) -> None:
+def test_moving_latest_back_from_a_release_that_is_only_on_hold_is_critical(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0", "1.1.0")
     registry.dist_tags["latest"] = "1.1.0"
     world.expect()
@@ -39,7 +39,7 @@ def test_moving_latest_back_from_a_release_that_is_only_on_hold_is_critical(worl
     world.expect()
 
 
-def test_the_attacker_cannot_choose_the_version_to_which_a_tag_is_restored(world: World) -> None:
+def test_the_attacker_cannot_choose_the_version_to_which_a_tag_is_restored(world: MonitorHarness) -> None:
     registry = world.start("npm", "0.9.0", "1.1.0")
     registry.publish("6.6.6")
     for version in ("1.1.0", "0.9.0", "6.6.6"):
@@ -51,7 +51,9 @@ def test_the_attacker_cannot_choose_the_version_to_which_a_tag_is_restored(world
 
 
 @pytest.mark.parametrize("url", ["git+https://git.acme.example/evil", "https://git.acme.example/evil.git"])
-def test_changing_a_tarball_url_to_another_host_after_a_check_is_critical(world: World, url: str) -> None:
+def test_changing_a_tarball_url_to_another_host_after_a_check_is_critical(
+    world: MonitorHarness, url: str
+) -> None:
     registry = world.start("npm")
     registry.publish("0.1.0")
     world.acknowledge(Label.KEPT)
@@ -60,7 +62,7 @@ def test_changing_a_tarball_url_to_another_host_after_a_check_is_critical(world:
     world.expect("critical: *0.1.0* was replaced with unapproved content.")
 
 
-def test_deeply_nested_metadata_is_a_finding_that_outlasts_the_version(world: World) -> None:
+def test_deeply_nested_metadata_is_a_finding_that_outlasts_the_version(world: MonitorHarness) -> None:
     registry = world.start("npm", "1.0.0")
     world.expect()
     registry.break_listing(Page(b'{"versions": {"6.6.6": ' + b"[" * 200_000 + b"]" * 200_000 + b"}}"))
@@ -70,7 +72,7 @@ def test_deeply_nested_metadata_is_a_finding_that_outlasts_the_version(world: Wo
 
 
 def test_an_unexpected_error_at_one_location_hides_no_finding_at_another(
-    world: World, monkeypatch: pytest.MonkeyPatch
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     npm, pypi, load = world.add_registry("npm"), world.add_registry("pypi"), Ledger.load_sightings
     world.watch(npm.target(), pypi.target())
@@ -90,7 +92,7 @@ def test_an_unexpected_error_at_one_location_hides_no_finding_at_another(
 
 @pytest.mark.parametrize("remedy", ["undeprecate", "remove", "patch"])
 def test_a_deprecated_bad_version_is_critical_once_the_good_version_is_also_deprecated(
-    world: World, remedy: str
+    world: MonitorHarness, remedy: str
 ) -> None:
     registry = world.start("npm", "1.0.0")
     registry.publish("1.0.1")
@@ -110,7 +112,7 @@ def test_a_deprecated_bad_version_is_critical_once_the_good_version_is_also_depr
 
 
 @pytest.mark.parametrize("tag", ["stable", "v2.0.0-rc1"])
-def test_a_branch_cannot_take_the_name_of_a_deleted_tag(world: World, tag: str) -> None:
+def test_a_branch_cannot_take_the_name_of_a_deleted_tag(world: MonitorHarness, tag: str) -> None:
     registry = world.start("git")
     world.approve(registry, "2.0.0-rc1")
     registry.publish(tag, "2.0.0-rc1")
@@ -121,20 +123,22 @@ def test_a_branch_cannot_take_the_name_of_a_deleted_tag(world: World, tag: str) 
     world.expect(f"critical: The branch {tag} * was not approved.", "warning: * was removed.")
 
 
-def test_approved_bytes_at_another_host_are_not_approved(world: World) -> None:
+def test_approved_bytes_at_another_host_are_not_approved(world: MonitorHarness) -> None:
     registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
     registry.metadata["1.0.0"] = {"dist": other._manifest("1.0.0", "1.0.0")["dist"]}
     world.expect("critical: *1.0.0* differs from the tarball in: download host.")
 
 
-def test_an_approved_image_that_is_listed_as_bad_is_bad_under_every_tag(world: World) -> None:
+def test_an_approved_image_that_is_listed_as_bad_is_bad_under_every_tag(world: MonitorHarness) -> None:
     registry = world.start("oci", "1.1.0")
     world.acknowledge(Label.BAD, Status.APPROVED)
     registry.builds = {"latest": "1.1.0"}
     world.expect("critical: The tag latest * is listed as bad, but is still served.")
 
 
-def test_listing_one_tag_as_bad_causes_no_finding_for_other_tags_of_an_approved_image(world: World) -> None:
+def test_listing_one_tag_as_bad_causes_no_finding_for_other_tags_of_an_approved_image(
+    world: MonitorHarness,
+) -> None:
     registry = world.start("oci", "1.1.0")
     registry.publish("9.9.9", "1.1.0")
     world.acknowledge(Label.BAD)
@@ -142,13 +146,13 @@ def test_listing_one_tag_as_bad_causes_no_finding_for_other_tags_of_an_approved_
     world.expect()
 
 
-def test_a_control_character_that_git_allows_does_not_hide_an_item(world: World) -> None:
+def test_a_control_character_that_git_allows_does_not_hide_an_item(world: MonitorHarness) -> None:
     world.start("git", "1.0.0").publish("2\x9b")
     world.expect("critical: * was not approved.")
     assert "\x9b" not in world.run(exit_code=3).out
 
 
-def test_known_image_tags_are_read_before_new_ones(world: World) -> None:
+def test_known_image_tags_are_read_before_new_ones(world: MonitorHarness) -> None:
     registry = world.start("oci", "10.0.0")
     world.expect()
     for letter in "abcdefghijklmnopqrstuvwxyz":
@@ -158,7 +162,9 @@ def test_known_image_tags_are_read_before_new_ones(world: World) -> None:
     assert "/v2/widget/manifests/10.0.0" in [path for path, _, _ in registry.requests[:14]]
 
 
-def test_accept_labels_unapproved_items_as_bad_by_default_even_on_the_first_check(world: World) -> None:
+def test_accept_labels_unapproved_items_as_bad_by_default_even_on_the_first_check(
+    world: MonitorHarness,
+) -> None:
     world.start("pypi", "1.0.0").publish("6.6.6")
     world.run("--accept --yes", exit_code=0)
     assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.BAD]
@@ -166,7 +172,9 @@ def test_accept_labels_unapproved_items_as_bad_by_default_even_on_the_first_chec
     assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.KEPT]
 
 
-def test_a_bad_version_that_npm_can_select_is_critical_while_the_good_one_is_on_hold(world: World) -> None:
+def test_a_bad_version_that_npm_can_select_is_critical_while_the_good_one_is_on_hold(
+    world: MonitorHarness,
+) -> None:
     registry = world.start("npm", "1.0.0")
     registry.publish("1.0.1")
     world.acknowledge(Label.BAD)
@@ -175,7 +183,9 @@ def test_a_bad_version_that_npm_can_select_is_critical_while_the_good_one_is_on_
     world.expect("critical: The version 1.0.1 * npm can still select it, *")
 
 
-def test_a_deprecated_bad_version_is_critical_only_if_no_good_patch_version_follows(world: World) -> None:
+def test_a_deprecated_bad_version_is_critical_only_if_no_good_patch_version_follows(
+    world: MonitorHarness,
+) -> None:
     registry = world.start("npm", "1.0.0", "1.1.2")
     registry.publish("1.1.1")
     world.acknowledge(Label.BAD)
@@ -185,14 +195,18 @@ def test_a_deprecated_bad_version_is_critical_only_if_no_good_patch_version_foll
     world.expect("critical: The version 1.1.1 * npm can still select it, *", "warning: *1.1.2*")
 
 
-def test_a_flood_of_branches_does_not_hide_a_moved_tag(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_flood_of_branches_does_not_hide_a_moved_tag(
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("signer_agent.monitor.readers.MAX_ITEMS", 5)
     registry = world.start("git", "1.0.0")
     registry.builds = {f"refs/heads/{letter}": "junk" for letter in "abcdefgh"} | {"1.0.0": "malware"}
     world.expect("critical: The tag 1.0.0 *", "unknown: *")
 
 
-def test_ordinary_branches_cause_no_finding_even_after_a_bad_tag_had_their_name(world: World) -> None:
+def test_ordinary_branches_cause_no_finding_even_after_a_bad_tag_had_their_name(
+    world: MonitorHarness,
+) -> None:
     registry = world.start("git", "1.0.0")
     registry.publish("main", "malware")
     world.acknowledge(Label.BAD)
@@ -205,7 +219,7 @@ def test_ordinary_branches_cause_no_finding_even_after_a_bad_tag_had_their_name(
     ("kind", "bad", "new"), [("oci", "1.1.0", "v1.1.0"), ("oci", "1.1.0-alpine", "latest")]
 )
 def test_a_release_listed_as_bad_stays_critical_after_its_tag_is_renamed(
-    world: World, kind: str, bad: str, new: str
+    world: MonitorHarness, kind: str, bad: str, new: str
 ) -> None:
     registry = world.start(kind, "1.1.0")
     registry.builds = {bad: "1.1.0"}
@@ -231,7 +245,7 @@ def test_a_tarball_url_that_names_a_git_repository_on_the_registry_host_changes_
 
 
 def test_two_checks_at_the_same_time_do_not_damage_the_copy_of_the_list(
-    world: World, monkeypatch: pytest.MonkeyPatch
+    world: MonitorHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     world.start("pypi", "1.0.0").publish("0.9.0")
     world.acknowledge(Label.KEPT)

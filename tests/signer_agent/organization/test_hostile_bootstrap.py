@@ -28,7 +28,7 @@ LINE = str(
 THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
 
 
-class Founder:
+class InitialSigner:
     def __init__(self, directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
         self.directory, self.capsys, self.screen = directory, capsys, ""
         self.trust_file, self.out = directory / "home" / "trust.json", directory / "out"
@@ -52,12 +52,12 @@ class Founder:
 
 
 @pytest.fixture
-def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
-    return Founder(tmp_path, capsys)
+def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> InitialSigner:
+    return InitialSigner(tmp_path, capsys)
 
 
 def test_an_initial_signer_signs_with_the_agreed_verification_code_but_pins_no_root_yet(
-    alice: Founder,
+    alice: InitialSigner,
 ) -> None:
     honest = alice.founding()
     assert (
@@ -71,7 +71,7 @@ def test_an_initial_signer_signs_with_the_agreed_verification_code_but_pins_no_r
 
 
 def test_the_initial_setup_screen_fits_forty_lines_of_eighty_columns(
-    alice: Founder, monkeypatch: pytest.MonkeyPatch
+    alice: InitialSigner, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal.terminal.screen.detect_output_style", lambda *_: OutputStyle(width=79))
     assert alice.join([alice.founding()]) == 2
@@ -79,7 +79,7 @@ def test_the_initial_setup_screen_fits_forty_lines_of_eighty_columns(
     assert "can be changed by any 2 of alice, bob, and carol" in " ".join(alice.screen.split())
 
 
-def test_join_with_yes_but_no_verification_code_neither_signs_nor_pins_a_root(alice: Founder) -> None:
+def test_join_with_yes_but_no_verification_code_neither_signs_nor_pins_a_root(alice: InitialSigner) -> None:
     offers: list[list[Item]] = [[alice.founding()], log_of(InMemoryOrg(at=now() - DAY))]
     for items in offers:
         assert alice.join(items, "--yes") == 3
@@ -89,7 +89,7 @@ def test_join_with_yes_but_no_verification_code_neither_signs_nor_pins_a_root(al
 
 
 @pytest.mark.parametrize("separator", ["", "-", " ", "\n   "])
-def test_spaces_and_hyphens_in_a_verification_code_are_ignored(alice: Founder, separator: str) -> None:
+def test_spaces_and_hyphens_in_a_verification_code_are_ignored(alice: InitialSigner, separator: str) -> None:
     org = InMemoryOrg(at=now() - DAY)
     code = format_log_verification_code(org.state).replace(" ", separator)
     assert alice.join(log_of(org), "--yes", "--code", code[:-1] + "10"[code[-1] == "1"]) == 3
@@ -97,7 +97,7 @@ def test_spaces_and_hyphens_in_a_verification_code_are_ignored(alice: Founder, s
 
 
 def test_join_signs_no_first_policy_that_has_wrong_keys_is_unreadable_or_is_unconfirmed(
-    alice: Founder,
+    alice: InitialSigner,
 ) -> None:
     honest = alice.founding()
     lies = [
@@ -120,7 +120,7 @@ def test_join_signs_no_first_policy_that_has_wrong_keys_is_unreadable_or_is_unco
 
 
 def test_join_does_not_automatically_trust_a_log_that_differs_from_the_signed_first_policy(
-    alice: Founder,
+    alice: InitialSigner,
 ) -> None:
     honest, other = alice.founding(), InMemoryOrg(at=now() - DAY)
     assert alice.join([honest], "--yes", "--code", honest.policy.digest) == 0
@@ -131,7 +131,7 @@ def test_join_does_not_automatically_trust_a_log_that_differs_from_the_signed_fi
 
 
 def test_a_new_signer_needs_the_verification_code_of_the_active_policy_and_pins_the_first_root(
-    alice: Founder,
+    alice: InitialSigner,
 ) -> None:
     org = InMemoryOrg(at=now() - DAY)
     first = org.state
@@ -145,7 +145,7 @@ def test_a_new_signer_needs_the_verification_code_of_the_active_policy_and_pins_
     assert alice.join(log_of(org), "--code", "0" * 64) == 3
 
 
-def test_join_refuses_a_policy_with_too_many_required_approvals(alice: Founder) -> None:
+def test_join_refuses_a_policy_with_too_many_required_approvals(alice: InitialSigner) -> None:
     honest = alice.founding()
     quorum = tuple(need(f"role{number}", 64) for number in range(10))
     rules = (replace(honest.policy.rules[0], quorum=quorum),)
@@ -158,7 +158,7 @@ def test_join_refuses_a_policy_with_too_many_required_approvals(alice: Founder) 
     assert "proposal.seats" in alice.screen
 
 
-def test_the_verification_code_detects_a_split_view_that_has_the_same_policy(alice: Founder) -> None:
+def test_the_verification_code_detects_a_split_view_that_has_the_same_policy(alice: InitialSigner) -> None:
     true = InMemoryOrg(at=now() - DAY)
     fork = branch_of(true)
     true.submit_request()
@@ -176,13 +176,15 @@ def test_the_verification_code_detects_a_split_view_that_has_the_same_policy(ali
     assert not alice.trust_file.exists()
 
 
-def test_join_refuses_an_invitation_for_another_name_in_an_existing_agent_home(alice: Founder) -> None:
+def test_join_refuses_an_invitation_for_another_name_in_an_existing_agent_home(alice: InitialSigner) -> None:
     assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
     # The length of the path decides where the line wraps.
     assert "is already the agent home of alice at acme" in " ".join(alice.screen.split())
 
 
-def test_a_code_inside_the_invitation_does_not_let_yes_trust_an_invented_organization(alice: Founder) -> None:
+def test_a_code_inside_the_invitation_does_not_let_yes_trust_an_invented_organization(
+    alice: InitialSigner,
+) -> None:
     invented = InMemoryOrg(at=now() - DAY)
     code = format_log_verification_code(invented.state)
     for line in f"{LINE} --code {code}", f"quorumseal join {LINE} --code {code}":
@@ -196,7 +198,7 @@ def test_a_code_inside_the_invitation_does_not_let_yes_trust_an_invented_organiz
 
 @pytest.mark.parametrize("is_pasted_into_shell", [False, True])
 def test_a_code_that_came_with_the_invitation_is_not_presented_as_proof(
-    alice: Founder, is_pasted_into_shell: bool
+    alice: InitialSigner, is_pasted_into_shell: bool
 ) -> None:
     invented = InMemoryOrg(at=now() - DAY)
     code = format_log_verification_code(invented.state)

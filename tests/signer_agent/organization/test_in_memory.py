@@ -12,7 +12,7 @@ from tests.harness.keys import key
 
 
 def test_doctor_and_join_work_after_a_rotated_key_is_deleted(people: CliOrg) -> None:
-    home, org = people.laptops.home("rita"), people.org
+    home, org = people.agent_factory.home("rita"), people.org
     next_key = write_key(home.directory / "next.key", "rita/next")
     home.write_settings(replace(home.read_settings(), next_key=str(next_key)))
     others = [listed for listed in org.state.policy.signers if listed.name != "rita"]
@@ -42,7 +42,7 @@ def test_key_block_refuses_a_placeholder_reason_or_one_with_hidden_characters(
 
 def test_an_agent_cosigns_nothing_before_its_owner_has_confirmed_the_organization(people: CliOrg) -> None:
     """This is specification rule W2."""
-    home = people.laptops.home("alice")
+    home = people.agent_factory.home("alice")
     home.trust_file.unlink()
     (home.directory / "enrolled").touch()
     people.org.change()
@@ -67,7 +67,7 @@ def test_the_verification_code_counts_only_the_entries_of_the_current_log(people
 def test_join_with_yes_requires_a_verification_code_for_a_remote_coordinator(
     people: CliOrg, address: str
 ) -> None:
-    home = people.laptops.home("alice")
+    home = people.agent_factory.home("alice")
     home.write_settings(replace(home.read_settings(), coordinator=address))
     home.trust_file.unlink()
     (home.directory / "enrolled").touch()

@@ -125,7 +125,7 @@ def test_a_flood_of_kept_lines_is_counted_by_target_and_saved_in_full(people: Cl
     )
     assert "! Allow without approval (kept): 1 item at npm:widget" in shown.text
     assert "! Allow without approval (kept): 1,000 items at other locations" in shown.text
-    file = people.laptops.home("bob").directory / "shipped-changes.txt"
+    file = people.agent_factory.home("bob").directory / "shipped-changes.txt"
     lines = file.read_text().splitlines()
     assert (f"less {file}" in shown.text, len(lines), '"evil"' in lines[-1]) == (True, 1002, True)
 

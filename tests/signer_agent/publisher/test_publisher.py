@@ -51,7 +51,7 @@ class Coordinator(FakeTransport):
         return super().get_artifact(sha256, offset)
 
 
-class Site:
+class PublisherHarness:
     """A publisher whose commands append a line to a file."""
 
     def __init__(self, agents: AgentFactory, directory: Path) -> None:
@@ -121,9 +121,9 @@ def join_worker(name: str = "index") -> None:
 
 
 @pytest.fixture
-def site(tmp_path: Path) -> Iterator[Site]:
+def site(tmp_path: Path) -> Iterator[PublisherHarness]:
     with open_agent_factory(tmp_path, signers=SIGNERS, notes=notes_with(TARGET, SITE)) as agents:
-        yield Site(agents, tmp_path)
+        yield PublisherHarness(agents, tmp_path)
 
 
 @pytest.fixture
@@ -131,7 +131,7 @@ def no_retry_delay(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("quorumseal.rules.delivery.RETRY_DELAY", timedelta(0))
 
 
-def test_approved_releases_are_delivered_once_and_nothing_else_is(site: Site) -> None:
+def test_approved_releases_are_delivered_once_and_nothing_else_is(site: PublisherHarness) -> None:
     first = site.release("2.0")
     site.release("1.5")
     site.org.approve(site.org.submit_request(version="3.0", artifacts=site.stored(b"3.0")), "alice")
@@ -141,7 +141,7 @@ def test_approved_releases_are_delivered_once_and_nothing_else_is(site: Site) ->
     assert site.work() == []
 
 
-def test_a_command_gets_absolute_paths_an_empty_directory_and_the_bundle(site: Site) -> None:
+def test_a_command_gets_absolute_paths_an_empty_directory_and_the_bundle(site: PublisherHarness) -> None:
     site.configure(
         'ls -A >>"$0"; for f in "$@" "$QUORUMSEAL_BUNDLE" "$QUORUMSEAL_STATUS"; do ls "$f"; done >>"$0"'
     )
@@ -154,18 +154,18 @@ def test_a_command_gets_absolute_paths_an_empty_directory_and_the_bundle(site: S
 
 
 @pytest.mark.parametrize("name", ["../escape", "/etc/escape", "a/../../escape"])
-def test_the_format_has_no_file_name_that_leaves_a_directory(site: Site, name: str) -> None:
+def test_the_format_has_no_file_name_that_leaves_a_directory(site: PublisherHarness, name: str) -> None:
     assert code_of(lambda: site.org.force_request(artifacts=site.stored(b"x", name))) == "format.malformed"
 
 
-def test_a_file_name_that_looks_like_an_option_reaches_no_command(site: Site) -> None:
+def test_a_file_name_that_looks_like_an_option_reaches_no_command(site: PublisherHarness) -> None:
     site.org.approve(site.org.force_request(artifacts=site.stored(b"x", "--repository-url=evil")))
     site.org.cosign_checkpoint()
     assert site.work() == []
     assert "download" not in site.link.calls
 
 
-def test_a_release_that_was_approved_over_two_hours_ago_waits_for_publish(site: Site) -> None:
+def test_a_release_that_was_approved_over_two_hours_ago_waits_for_publish(site: PublisherHarness) -> None:
     site.org.now = now() - 3 * HOUR
     request = site.release()
     assert site.work() == []
@@ -175,7 +175,7 @@ def test_a_release_that_was_approved_over_two_hours_ago_waits_for_publish(site: 
 
 
 @pytest.mark.parametrize("change", ["revocation", "request", "target", "split view"])
-def test_the_conditions_are_checked_again_after_the_download(site: Site, change: str) -> None:
+def test_the_conditions_are_checked_again_after_the_download(site: PublisherHarness, change: str) -> None:
     request, fork = site.release(), branch_of(site.org)
     site.release("0.1", "break-glass")
 
@@ -200,7 +200,7 @@ def test_the_conditions_are_checked_again_after_the_download(site: Site, change:
     assert site.outcomes(request) == ("started" if change == "split view" else "started refused")
 
 
-def test_no_command_runs_unless_its_started_receipt_is_in_the_log(site: Site) -> None:
+def test_no_command_runs_unless_its_started_receipt_is_in_the_log(site: PublisherHarness) -> None:
     site.release()
     site.link.take = lambda _: None
     for _ in range(3):
@@ -210,7 +210,7 @@ def test_no_command_runs_unless_its_started_receipt_is_in_the_log(site: Site) ->
     assert site.ledger.read_text() == ""
 
 
-def test_a_revoked_version_is_withdrawn_before_its_replacement_is_delivered(site: Site) -> None:
+def test_a_revoked_version_is_withdrawn_before_its_replacement_is_delivered(site: PublisherHarness) -> None:
     site.release()
     site.work()
     site.release("0.9")
@@ -221,7 +221,7 @@ def test_a_revoked_version_is_withdrawn_before_its_replacement_is_delivered(site
 
 
 def test_a_replacement_waits_until_all_attempts_to_withdraw_are_over(
-    site: Site, request: pytest.FixtureRequest
+    site: PublisherHarness, request: pytest.FixtureRequest
 ) -> None:
     site.configure(withdraw=f"{WITHDRAW}; exit 65")
     site.release()
@@ -234,7 +234,7 @@ def test_a_replacement_waits_until_all_attempts_to_withdraw_are_over(
 
 
 @pytest.mark.usefixtures("no_retry_delay")
-def test_a_target_without_a_withdraw_command_reports_that_once(site: Site) -> None:
+def test_a_target_without_a_withdraw_command_reports_that_once(site: PublisherHarness) -> None:
     site.configure(withdraw="")
     request = site.release()
     site.work()
@@ -246,7 +246,7 @@ def test_a_target_without_a_withdraw_command_reports_that_once(site: Site) -> No
 
 
 @pytest.mark.usefixtures("no_retry_delay")
-def test_a_refused_release_is_neither_retried_nor_withdrawn(site: Site) -> None:
+def test_a_refused_release_is_neither_retried_nor_withdrawn(site: PublisherHarness) -> None:
     site.configure("exit 65")
     request = site.release()
     site.work()
@@ -257,7 +257,7 @@ def test_a_refused_release_is_neither_retried_nor_withdrawn(site: Site) -> None:
 
 @pytest.mark.usefixtures("no_retry_delay")
 def test_a_registry_that_is_down_gets_three_attempts_and_no_token_leaks(
-    site: Site, capfd: pytest.CaptureFixture[str]
+    site: PublisherHarness, capfd: pytest.CaptureFixture[str]
 ) -> None:
     site.configure('echo "Connection refused for token pypi-$((6 * 7))secret" >&2; exit 7')
     request = site.release()
@@ -278,7 +278,7 @@ def test_a_registry_that_is_down_gets_three_attempts_and_no_token_leaks(
     assert site.work() == ["deliver 1.0 good as latest"]
 
 
-def test_a_command_that_hangs_is_stopped(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_command_that_hangs_is_stopped(site: PublisherHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(delivery_attempt, "MAX_COMMAND_TIME", timedelta(seconds=0.2))
     site.configure("sleep 9999")
     request = site.release()
@@ -287,7 +287,7 @@ def test_a_command_that_hangs_is_stopped(site: Site, monkeypatch: pytest.MonkeyP
     assert "The command was stopped after 30 minutes." in site.text
 
 
-def test_a_slow_target_delays_no_other_and_runs_one_command_at_a_time(site: Site) -> None:
+def test_a_slow_target_delays_no_other_and_runs_one_command_at_a_time(site: PublisherHarness) -> None:
     site.org.change(notes=notes_with(TARGET, replace(SITE, publisher="pub")))
     os.mkfifo(gate := site.ledger.with_suffix(".gate"))
     site.home.write_settings(replace(site.home.read_settings(), publish={}))
@@ -312,7 +312,9 @@ def test_a_slow_target_delays_no_other_and_runs_one_command_at_a_time(site: Site
 
 
 @pytest.mark.parametrize("stored", [b"evil\n", None])
-def test_wrong_or_missing_bytes_in_storage_reach_no_command(site: Site, stored: bytes | None) -> None:
+def test_wrong_or_missing_bytes_in_storage_reach_no_command(
+    site: PublisherHarness, stored: bytes | None
+) -> None:
     request = site.release()
     site.link.artifacts = {subject().digest.sha256: stored} if stored else {}
     assert site.work() == []
@@ -323,7 +325,7 @@ def test_wrong_or_missing_bytes_in_storage_reach_no_command(site: Site, stored: 
 
 
 def test_a_full_disk_fails_the_attempt_but_does_not_prevent_a_withdrawal(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: PublisherHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def write_bytes(*_: object) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -338,7 +340,7 @@ def test_a_full_disk_fails_the_attempt_but_does_not_prevent_a_withdrawal(
     assert "No space left on device" in site.text
 
 
-def test_a_result_that_an_outage_kept_out_of_the_log_is_not_repeated(site: Site) -> None:
+def test_a_result_that_an_outage_kept_out_of_the_log_is_not_repeated(site: PublisherHarness) -> None:
     request, submit = site.release(), site.link.take
 
     def fail_after_the_command(envelope: Envelope) -> None:
@@ -356,7 +358,7 @@ def test_a_result_that_an_outage_kept_out_of_the_log_is_not_repeated(site: Site)
     assert site.outcomes(request) == "started delivered"
 
 
-def test_a_deleted_replica_or_a_new_log_repeats_no_delivery(site: Site) -> None:
+def test_a_deleted_replica_or_a_new_log_repeats_no_delivery(site: PublisherHarness) -> None:
     request = site.release()
     site.work()
     site.link.start_new_log()
@@ -370,7 +372,7 @@ def test_a_deleted_replica_or_a_new_log_repeats_no_delivery(site: Site) -> None:
 
 
 def test_an_idle_publisher_does_not_reread_finished_releases(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: PublisherHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for version in "1.0", "2.0", "3.0":
         site.release(version)
@@ -394,7 +396,7 @@ def test_an_idle_publisher_does_not_reread_finished_releases(
     assert (site.work(), set(read)) == (["deliver 4.0 4.0 as latest"], {"4.0"})
 
 
-def test_rewriting_the_settings_keeps_the_commands(site: Site) -> None:
+def test_rewriting_the_settings_keeps_the_commands(site: PublisherHarness) -> None:
     site.configure('echo "\\ \'\n"', name="a.b")
     settings = site.home.read_settings()
     site.home.write_settings(replace(settings, coordinator="127.0.0.1:2"))
@@ -413,13 +415,13 @@ def test_rewriting_the_settings_keeps_the_commands(site: Site) -> None:
         '[publish."../x"]\ncommand = ["a"]',
     ],
 )
-def test_an_invalid_table_is_a_settings_error(site: Site, table: str) -> None:
+def test_an_invalid_table_is_a_settings_error(site: PublisherHarness, table: str) -> None:
     site.home.settings_file.write_text(f"{site.home.settings_file.read_text()}\n{table}\n")
     with pytest.raises(UserFacingError, match="Invalid setting in"):
         site.home.read_settings()
 
 
-def test_doctor_reports_what_would_keep_a_target_from_working(site: Site) -> None:
+def test_doctor_reports_what_would_keep_a_target_from_working(site: PublisherHarness) -> None:
     def examine(**commands: TargetCommands) -> list[str]:
         site.home.write_settings(replace(site.home.read_settings(), publish=commands))
         return [result.message for result in doctor_checks._examine_publisher(site.agents.synced("pub"))]

@@ -40,7 +40,7 @@ sleep 0.1
 """
 
 
-class Team:
+class PublisherDeployment:
     """An organization with a running publisher, whose registry records any upload that is not allowed."""
 
     def __init__(self, org: ProcessOrg, target: str) -> None:
@@ -115,7 +115,7 @@ def org(tmp_path: Path) -> Iterator[ProcessOrg]:
 
 
 def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_delivery(org: ProcessOrg) -> None:
-    team = Team(org, f"{TARGET}manual = true\n")
+    team = PublisherDeployment(org, f"{TARGET}manual = true\n")
     file = org.build("1.0")
     org.run("alice", f"request widget@1.0 {file} --no-upload --yes")
     assert org.run("bob", "publish widget@1.0 --yes", exit_code=3).code == "delivery.unapproved"
@@ -143,7 +143,7 @@ def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_deliv
 
 
 def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -> None:
-    team = Team(org, f"{TARGET}manual = true\n")
+    team = PublisherDeployment(org, f"{TARGET}manual = true\n")
     org.release("1.0")
     org.run("carol", "key rotate --no-passphrase --yes")
     org.run("alice", "policy sign --yes")
@@ -159,7 +159,7 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
 def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
     org: ProcessOrg, count: Callable[..., int]
 ) -> None:
-    team, seed = Team(org, TARGET), random.randrange(1 << 32)
+    team, seed = PublisherDeployment(org, TARGET), random.randrange(1 << 32)
     choices, valid, revoked, kills = random.Random(seed), list[str](), list[str](), Counter[str]()
     print(f"seed {seed}")  # noqa: T201 - pytest shows this after a failure
     org.release("0.1", approvers="bob")  # This release never gets its second approval.

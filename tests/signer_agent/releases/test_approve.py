@@ -224,7 +224,7 @@ def test_a_download_needs_consent_and_a_private_url_must_be_allowed_in_the_setti
         (people.directory / ARTIFACT).unlink()
         assert "Available with --download" in people.refused("alice", f"{APPROVE} --yes").text
         assert "download failed" in people.refused("alice", APPROVE, "yes").text
-        home = people.laptops.home("alice")
+        home = people.agent_factory.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
         assert "not compared with a local build" in people.run("alice", f"{APPROVE} --yes").text
     assert asked == [f"/dist/{ARTIFACT}"]

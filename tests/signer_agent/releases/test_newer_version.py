@@ -95,14 +95,14 @@ def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
     org.cosign_checkpoint()
     request = org.submit_request()
     inputs = build_inspection_input(
-        people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path)
+        people.agent_factory.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path)
     )
     assert inputs.baseline is not None
     assert inputs.baseline.version == "0.9"
 
 
 def test_doctor_fails_and_asks_for_an_upgrade(people: CliOrg) -> None:
-    doctor = f"doctor --home {people.laptops.home('rita').directory}"
+    doctor = f"doctor --home {people.agent_factory.home('rita').directory}"
     people.run("rita", doctor)
     people.org.change_by_newer_version()
     assert "Upgrade Quorumseal on this computer" in people.run("rita", doctor, exit_code=3).text

@@ -44,7 +44,7 @@ def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(pe
     )
     refused_review = Review(request=request, files=LocalArtifacts(), findings=(), job_error=error)
     with pytest.raises(UserFacingError, match="The token is forged"):
-        sign_approval(people.laptops.synced("alice"), draft, refused_review, None)
+        sign_approval(people.agent_factory.synced("alice"), draft, refused_review, None)
     assert people.signers() == []
 
 

@@ -106,7 +106,7 @@ def test_an_invalid_request_is_refused_before_the_confirmation_prompt(
 ) -> None:
     people.build(GOOD, f"dist/{ARTIFACT}")
     people.build(bytes(16 << 20), "large")
-    (people.directory / "link").symlink_to(people.laptops.home("rita").directory / "signing.key")
+    (people.directory / "link").symlink_to(people.agent_factory.home("rita").directory / "signing.key")
     assert people.refused(who, line, exit_code=ends).code == code
 
 

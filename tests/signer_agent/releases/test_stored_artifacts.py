@@ -109,7 +109,7 @@ def test_a_hostile_file_name_never_becomes_a_path(people: CliOrg) -> None:
     people.link.artifacts[DIGEST] = GOOD
     people.force(artifacts=(subject(".ssh/authorized_keys"),))
     people.run("alice", "review widget@1.0")
-    assert [path.name for path in people.laptops.home("alice").downloads_directory.iterdir()] == [
+    assert [path.name for path in people.agent_factory.home("alice").downloads_directory.iterdir()] == [
         DIGEST.hex()
     ]
     assert list(people.directory.parent.rglob("authorized_keys")) == []
@@ -126,14 +126,14 @@ def test_the_download_url_is_offered_only_if_the_file_is_not_stored(people: CliO
 
 def test_a_machine_signer_never_uses_stored_files(people: CliOrg) -> None:
     request_elsewhere(people)
-    assert download_stored(people.laptops.synced("ci"), [subject()], "") == ([], None)
+    assert download_stored(people.agent_factory.synced("ci"), [subject()], "") == ([], None)
     assert "files-missing" in people.run("ci", "review widget@1.0 --json").out
     assert "download" not in people.link.calls
 
 
 def test_downloads_are_deleted_after_a_week_without_use(people: CliOrg) -> None:
     request_elsewhere(people)
-    cache = people.laptops.home("alice").downloads_directory
+    cache = people.agent_factory.home("alice").downloads_directory
     cache.mkdir()
     for name, days in (("old", 8), ("recent", 6)):
         (cache / name).write_bytes(b"x")
@@ -151,7 +151,7 @@ def store_files(people: CliOrg, *sizes: int) -> list[Subject]:
 
 
 def test_many_files_cannot_fill_the_disk(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> None:
-    agent = people.laptops.synced("alice")
+    agent = people.agent_factory.synced("alice")
     cache = agent.home.downloads_directory
 
     def free() -> int:
@@ -167,7 +167,7 @@ def test_all_requests_share_one_budget_and_idle_files_make_room(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.stored_artifacts.MAX_CACHE_BYTES", 1000)
-    agent, (*earlier, last) = people.laptops.synced("alice"), store_files(people, 400, 400, 300)
+    agent, (*earlier, last) = people.agent_factory.synced("alice"), store_files(people, 400, 400, 300)
     found, _ = download_stored(agent, earlier, "")
     refused, failure = download_stored(agent, [last], "")
     assert refused == []

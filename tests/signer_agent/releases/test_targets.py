@@ -158,7 +158,7 @@ def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliO
     receipt = Receipt(
         signer="pub", signed_at=people.org.now, request=request.digest, target=PYPI.name, outcome=outcome
     )
-    people.laptops.synced("pub").outbox.add(sign(receipt, "pub"), ())
+    people.agent_factory.synced("pub").outbox.add(sign(receipt, "pub"), ())
     people.link.take = withhold_receipts
     people.run("pub", "agent run --once")
     assert [pending.publisher for pending in people.org.state.unconfirmed] == ["pub"]
@@ -207,7 +207,7 @@ def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: C
     receipt = Receipt(
         signer="pub", signed_at=people.org.now, request=request.digest, target=PYPI.name, outcome=outcome
     )
-    people.laptops.synced("pub").outbox.add(sign(receipt, "pub"), ())
+    people.agent_factory.synced("pub").outbox.add(sign(receipt, "pub"), ())
     people.link.take = refuse_receipts
     people.run("pub", "agent run --once")
     assert people.org.state.unconfirmed
@@ -223,5 +223,5 @@ WITH_URL = with_targets(replace(MONITORED, location="npm:widget https://npm.acme
 @pytest.mark.policy(notes=WITH_URL["notes"], signers=WITH_URL["signers"])
 def test_inspectors_do_not_mistake_the_url_of_a_registry_for_the_package_name(people: CliOrg) -> None:
     request = people.org.submit_request()
-    inputs = build_inspection_input(people.laptops.synced("alice"), request, LocalArtifacts(), {}, ".")
+    inputs = build_inspection_input(people.agent_factory.synced("alice"), request, LocalArtifacts(), {}, ".")
     assert inputs.locations == ("npm:widget",)

@@ -25,78 +25,81 @@ def small_pages_in_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr("quorumseal.rpc.transport._FULL_PAGE_BYTES", 2000)
 
 
-def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:
-    write_log_export(laptops.open("dan"), "log")
-    carol = laptops.open("carol", OfflineTransport("log", out))
+def carried(agent_factory: AgentFactory, out: str | None = "signed") -> Agent:
+    write_log_export(agent_factory.open("dan"), "log")
+    carol = agent_factory.open("carol", OfflineTransport("log", out))
     carol.sync()
     return carol
 
 
-def submit(laptops: AgentFactory) -> list[tuple[str, str | None]]:
-    results = submit_transfer(laptops.open("dan"), "signed")
+def submit(agent_factory: AgentFactory) -> list[tuple[str, str | None]]:
+    results = submit_transfer(agent_factory.open("dan"), "signed")
     return [
         (result.what, result.error.code if result.error else None) for result in results if result.statement
     ]
 
 
-def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory) -> None:
-    org = laptops.org
+def test_an_air_gapped_signer_reads_approves_and_witnesses(agent_factory: AgentFactory) -> None:
+    org = agent_factory.org
     asked = org.approve(org.submit_request(), "alice", notes=NOTES)
-    laptops.link.attachments, laptops.link.proposals = {REASON.digest: REASON}, [org.propose("alice")]
-    carol = carried(laptops)
+    agent_factory.link.attachments, agent_factory.link.proposals = (
+        {REASON.digest: REASON},
+        [org.propose("alice")],
+    )
+    carol = carried(agent_factory)
     assert carol.state == org.state
     assert carol.attachments([REASON.digest]) == {REASON.digest: REASON}
-    assert [*carol.transport.get_pending().proposals] == laptops.link.proposals
+    assert [*carol.transport.get_pending().proposals] == agent_factory.link.proposals
 
     carol.send(approval("carol", asked, org.now, ROLES), ())
     carol.sync()
-    assert submit(laptops) == submit(laptops) == [("carol's approval of widget 1.0", None)]
+    assert submit(agent_factory) == submit(agent_factory) == [("carol's approval of widget 1.0", None)]
     assert not org.ceremony_state_of(asked).is_witnessed
-    assert carried(laptops).outbox.unlogged() == []
-    submit(laptops)
+    assert carried(agent_factory).outbox.unlogged() == []
+    submit(agent_factory)
     assert org.ceremony_state_of(asked).is_witnessed
 
 
-def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(laptops: AgentFactory) -> None:
-    laptops.org.release()
-    org, carol = laptops.org, carried(laptops)
+def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(agent_factory: AgentFactory) -> None:
+    agent_factory.org.release()
+    org, carol = agent_factory.org, carried(agent_factory)
     asked = org.draft("carol", "hold")
     carol.send(sign(asked, "carol"), ())
     carol.send(approval("carol", asked, org.now, ROLES, notes=NOTES), [REASON])
     Path("signed").unlink()
     carol.sync()
-    assert [code for _, code in submit(laptops)] == [None, None]
-    assert laptops.link.attachments == {REASON.digest: REASON}
+    assert [code for _, code in submit(agent_factory)] == [None, None]
+    assert agent_factory.link.attachments == {REASON.digest: REASON}
 
 
 def test_offline_sync_accepts_an_outdated_log_export_and_one_that_spans_a_new_log(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    write_log_export(laptops.open("dan"), "old")
-    laptops.org.release()
-    carried(laptops, None)
-    laptops.org.release("2.0")
-    laptops.link.start_new_log()
-    assert carried(laptops, None).state == laptops.org.state
-    assert laptops.open("carol", OfflineTransport("old", None)).sync() == laptops.org.state
-    assert laptops.open("bob", OfflineTransport("log", None)).sync() == laptops.org.state
+    write_log_export(agent_factory.open("dan"), "old")
+    agent_factory.org.release()
+    carried(agent_factory, None)
+    agent_factory.org.release("2.0")
+    agent_factory.link.start_new_log()
+    assert carried(agent_factory, None).state == agent_factory.org.state
+    assert agent_factory.open("carol", OfflineTransport("old", None)).sync() == agent_factory.org.state
+    assert agent_factory.open("bob", OfflineTransport("log", None)).sync() == agent_factory.org.state
 
 
 @pytest.mark.parametrize("requests", [1, 9])
 def test_a_log_export_with_a_conflicting_history_produces_a_split_view_proof(
-    laptops: AgentFactory, requests: int
+    agent_factory: AgentFactory, requests: int
 ) -> None:
-    other = branch_of(laptops.org)
-    laptops.org.release()
-    laptops.synced("rita")
+    other = branch_of(agent_factory.org)
+    agent_factory.org.release()
+    agent_factory.synced("rita")
     for number in range(requests):
         other.submit_request(version=f"2.{number}")
-    laptops.link.org = other
-    write_log_export(laptops.open("dan"), "log")
-    assert code_of(laptops.open("rita", OfflineTransport("log", None)).sync) == "log.fork"
+    agent_factory.link.org = other
+    write_log_export(agent_factory.open("dan"), "log")
+    assert code_of(agent_factory.open("rita", OfflineTransport("log", None)).sync) == "log.fork"
 
-    laptops.link.is_down = True
-    write_log_export(laptops.open("rita"), "proof")
+    agent_factory.link.is_down = True
+    write_log_export(agent_factory.open("rita"), "proof")
     assert any(isinstance(item, SplitViewProof) for item in read_transfer_file("proof"))
 
 
@@ -104,23 +107,23 @@ def test_a_log_export_with_a_conflicting_history_produces_a_split_view_proof(
     ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "transfer.unknown")]
 )
 def test_the_signing_key_is_not_opened_offline_without_a_usable_output_file(
-    laptops: AgentFactory, out: str | None, code: str
+    agent_factory: AgentFactory, out: str | None, code: str
 ) -> None:
     Path("notes").write_text("mine")
-    write_log_export(laptops.open("dan"), "log")
-    assert code_of(laptops.open("carol", OfflineTransport("log", out)).open_signing_key) == code
+    write_log_export(agent_factory.open("dan"), "log")
+    assert code_of(agent_factory.open("carol", OfflineTransport("log", out)).open_signing_key) == code
 
 
 def test_submit_reports_a_withheld_statement_and_refuses_a_truncated_transfer_file(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    org = laptops.org
+    org = agent_factory.org
     asked = org.submit_request()
-    carried(laptops).send(approval("carol", asked, org.now, ROLES), ())
-    laptops.link.take = lambda _: None
-    assert submit(laptops) == [("carol's approval of widget 1.0", "log.withheld")]
+    carried(agent_factory).send(approval("carol", asked, org.now, ROLES), ())
+    agent_factory.link.take = lambda _: None
+    assert submit(agent_factory) == [("carol's approval of widget 1.0", "log.withheld")]
 
     assert isinstance([*read_transfer_file("signed")][-1], SignedItem)
     Path("signed").write_bytes(Path("signed").read_bytes()[:-3])
-    assert code_of(lambda: submit(laptops)) == "transfer.damaged"
-    assert laptops.link.calls.count("submit") == 1
+    assert code_of(lambda: submit(agent_factory)) == "transfer.damaged"
+    assert agent_factory.link.calls.count("submit") == 1

@@ -15,9 +15,9 @@ from tests.harness.documents import need
 from tests.harness.in_memory_org import ROOT
 
 
-def interrupt(laptops: AgentFactory, name: str, pages: int, link: FakeTransport | None = None) -> None:
+def interrupt(agent_factory: AgentFactory, name: str, pages: int, link: FakeTransport | None = None) -> None:
     """Run a command that checks ``pages`` pages of one entry each before the user presses Ctrl+C."""
-    link, allowed = link or laptops.link, iter(range(pages))
+    link, allowed = link or agent_factory.link, iter(range(pages))
 
     def press_control_c(page: LogPage) -> LogPage:
         if next(allowed, None) is None:
@@ -26,7 +26,7 @@ def interrupt(laptops: AgentFactory, name: str, pages: int, link: FakeTransport 
 
     link.page_entries, link.change_page = 1, press_control_c
     with pytest.raises(KeyboardInterrupt):
-        laptops.open(name, link).sync()
+        agent_factory.open(name, link).sync()
     link.change_page, link.calls = lambda page: page, []
 
 
@@ -34,114 +34,120 @@ def count_stored(agent: Agent) -> int:
     return len(agent.replica.database.run("SELECT position FROM entries"))
 
 
-def test_a_new_agent_reads_each_entry_of_two_logs_once_despite_interruptions(laptops: AgentFactory) -> None:
-    laptops.org.release()
-    laptops.link.start_new_log()
-    laptops.org.release(version="2.0")
-    for _ in range(laptops.org.state.size - 1):
-        interrupt(laptops, "dan", 1)
-        assert laptops.open("dan").refresh() is None
-    dan = laptops.synced("dan")
-    assert laptops.link.calls == ["read"]
-    assert dan.state == laptops.org.state
+def test_a_new_agent_reads_each_entry_of_two_logs_once_despite_interruptions(
+    agent_factory: AgentFactory,
+) -> None:
+    agent_factory.org.release()
+    agent_factory.link.start_new_log()
+    agent_factory.org.release(version="2.0")
+    for _ in range(agent_factory.org.state.size - 1):
+        interrupt(agent_factory, "dan", 1)
+        assert agent_factory.open("dan").refresh() is None
+    dan = agent_factory.synced("dan")
+    assert agent_factory.link.calls == ["read"]
+    assert dan.state == agent_factory.org.state
     assert sum(log.size for log in dan.replica.logs()) == count_stored(dan) == dan.state.size
 
 
 def test_a_sync_timeout_reports_saved_progress_and_leaves_the_verified_state_unchanged(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    exported = list(laptops.synced("alice").copy())
-    before = laptops.open("alice").state
-    laptops.org.release()
-    laptops.link.cosigned.clear()
-    alice, last = laptops.open("alice"), laptops.org.state.size - 1
+    exported = list(agent_factory.synced("alice").copy())
+    before = agent_factory.open("alice").state
+    agent_factory.org.release()
+    agent_factory.link.cosigned.clear()
+    alice, last = agent_factory.open("alice"), agent_factory.org.state.size - 1
     budget = alice.time_budget = CoordinatorTimeBudget(3600)
 
     def stall_at_the_end(page: LogPage) -> LogPage:
         budget.add(-3600 if page.is_last else 0)
         return page
 
-    laptops.link.page_entries, laptops.link.change_page = 1, stall_at_the_end
-    assert alice.sync_if_possible() == before == laptops.open("alice").state
+    agent_factory.link.page_entries, agent_factory.link.change_page = 1, stall_at_the_end
+    assert alice.sync_if_possible() == before == agent_factory.open("alice").state
     assert alice.sync_error is not None
     assert f"Progress is saved up to entry {last}," in alice.sync_error.reason
     assert "agent run --once" in alice.sync_error.command
     assert ceremonies_of(alice.history, "widget", "1.0") == []
     assert list(alice.copy()) == exported
-    assert laptops.link.cosigned == []
+    assert agent_factory.link.cosigned == []
 
 
-def test_a_partial_download_of_a_forged_branch_does_not_block_the_real_log(laptops: AgentFactory) -> None:
-    start = laptops.synced("dan").state.size
-    forged = FakeTransport(branch_of(laptops.org))
+def test_a_partial_download_of_a_forged_branch_does_not_block_the_real_log(
+    agent_factory: AgentFactory,
+) -> None:
+    start = agent_factory.synced("dan").state.size
+    forged = FakeTransport(branch_of(agent_factory.org))
     forged.org.release(version="6.6")
     forged.start_new_log()
     forged.org.submit_request(version="6.7")
-    laptops.org.release()
-    laptops.link.start_new_log()
-    interrupt(laptops, "dan", forged.org.state.size - start - 1, forged)
-    dan = laptops.synced("dan")
-    assert dan.state == laptops.org.state
+    agent_factory.org.release()
+    agent_factory.link.start_new_log()
+    interrupt(agent_factory, "dan", forged.org.state.size - start - 1, forged)
+    dan = agent_factory.synced("dan")
+    assert dan.state == agent_factory.org.state
     assert ceremonies_of(dan.history, "widget", "6.6") == []
-    assert dan.replica.logs()[-1].checkpoint == laptops.org.checkpoint()
+    assert dan.replica.logs()[-1].checkpoint == agent_factory.org.checkpoint()
 
 
-def test_a_partial_download_does_not_hide_a_split_view(laptops: AgentFactory) -> None:
-    other = FakeTransport(branch_of(laptops.org))
+def test_a_partial_download_does_not_hide_a_split_view(agent_factory: AgentFactory) -> None:
+    other = FakeTransport(branch_of(agent_factory.org))
     other.org.release(version="6.6")
-    laptops.org.submit_request(version="0.9")
-    laptops.synced("dan")
-    laptops.org.release()
-    interrupt(laptops, "dan", 2)
-    assert code_of(laptops.open("dan", other).sync) == "log.fork"
+    agent_factory.org.submit_request(version="0.9")
+    agent_factory.synced("dan")
+    agent_factory.org.release()
+    interrupt(agent_factory, "dan", 2)
+    assert code_of(agent_factory.open("dan", other).sync) == "log.fork"
 
 
-def test_a_partial_download_under_another_root_is_discarded(laptops: AgentFactory) -> None:
+def test_a_partial_download_under_another_root_is_discarded(agent_factory: AgentFactory) -> None:
     foreign = FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),))))
     foreign.org.release()
-    interrupt(laptops, "dan", foreign.org.state.size - 1, foreign)
-    dan = laptops.open("dan", foreign)
+    interrupt(agent_factory, "dan", foreign.org.state.size - 1, foreign)
+    dan = agent_factory.open("dan", foreign)
     assert code_of(dan.sync) == "root.not_pinned"
     assert count_stored(dan) == 0
-    assert laptops.synced("dan").state == laptops.org.state
+    assert agent_factory.synced("dan").state == agent_factory.org.state
 
 
 def test_the_size_limit_counts_what_earlier_commands_stored(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    dan = laptops.synced("dan")
-    laptops.org.release()
-    monkeypatch.setattr(download_buffer, "MAX_BUFFERED_ENTRIES", laptops.org.state.size - dan.state.size - 1)
-    interrupt(laptops, "dan", 2)
+    dan = agent_factory.synced("dan")
+    agent_factory.org.release()
+    monkeypatch.setattr(
+        download_buffer, "MAX_BUFFERED_ENTRIES", agent_factory.org.state.size - dan.state.size - 1
+    )
+    interrupt(agent_factory, "dan", 2)
     assert code_of(dan.sync) == "log.proof"
     assert count_stored(dan) == dan.state.size
 
 
 def test_a_forged_draft_that_fills_the_disk_does_not_block_the_real_log(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    start = laptops.synced("dan").state.size
-    forged = FakeTransport(branch_of(laptops.org))
+    start = agent_factory.synced("dan").state.size
+    forged = FakeTransport(branch_of(agent_factory.org))
     forged.org.release(version="6.6")
     forged.org.release(version="6.7")
-    laptops.org.submit_request(version="0.9")
-    interrupt(laptops, "dan", forged.org.state.size - start - 1, forged)
+    agent_factory.org.submit_request(version="0.9")
+    interrupt(agent_factory, "dan", forged.org.state.size - start - 1, forged)
     query = "SELECT total(length(data)) FROM entries WHERE position >= ?"
-    ((size,),) = laptops.open("dan").replica.database.run(query, start)
+    ((size,),) = agent_factory.open("dan").replica.database.run(query, start)
     usage = SimpleNamespace(free=download_buffer._MIN_FREE_BYTES + 2 * size - 1)
     monkeypatch.setattr("shutil.disk_usage", lambda _: usage)
-    assert code_of(laptops.open("dan").sync) == "home.cannot_write"
-    assert laptops.synced("dan").state == laptops.org.state
+    assert code_of(agent_factory.open("dan").sync) == "home.cannot_write"
+    assert agent_factory.synced("dan").state == agent_factory.org.state
 
 
 def test_the_limit_on_logs_applies_while_catching_up(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before = laptops.synced("dan").state
+    before = agent_factory.synced("dan").state
     monkeypatch.setattr("signer_agent.replica.catch_up.MAX_LOGS", 0)
-    laptops.link.start_new_log()
-    laptops.link.start_new_log()
-    laptops.org.release()
-    laptops.link.page_entries = 1
-    assert code_of(laptops.open("dan").sync) == "log.proof"
-    assert laptops.open("dan").state == before
+    agent_factory.link.start_new_log()
+    agent_factory.link.start_new_log()
+    agent_factory.org.release()
+    agent_factory.link.page_entries = 1
+    assert code_of(agent_factory.open("dan").sync) == "log.proof"
+    assert agent_factory.open("dan").state == before

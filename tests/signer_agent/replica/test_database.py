@@ -37,66 +37,70 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
 
 @pytest.mark.parametrize("fault", FAULTS)
 def test_an_unusable_replica_is_refused_and_is_rebuilt_after_it_is_moved_away(
-    laptops: AgentFactory, fault: str
+    agent_factory: AgentFactory, fault: str
 ) -> None:
-    laptops.synced("dan").close()
-    file, (spoil, code) = laptops.home("dan").replica_file, FAULTS[fault]
+    agent_factory.synced("dan").close()
+    file, (spoil, code) = agent_factory.home("dan").replica_file, FAULTS[fault]
     spoil(file)
-    assert code_of(lambda: laptops.synced("dan")) == code
+    assert code_of(lambda: agent_factory.synced("dan")) == code
     file.rename(file.with_suffix(".old"))
-    assert laptops.synced("dan").state == laptops.org.state
+    assert agent_factory.synced("dan").state == agent_factory.org.state
 
 
-def test_a_replica_under_another_root_of_trust_is_refused(laptops: AgentFactory) -> None:
-    laptops.synced("dan").home.write_trust(replace(laptops.org.trust, root=FIRST_HEAD))
-    dan = laptops.open("dan")
+def test_a_replica_under_another_root_of_trust_is_refused(agent_factory: AgentFactory) -> None:
+    agent_factory.synced("dan").home.write_trust(replace(agent_factory.org.trust, root=FIRST_HEAD))
+    dan = agent_factory.open("dan")
     assert [code_of(action) for action in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
 
 
-def test_all_agent_home_files_except_the_trust_file_are_private_to_their_owner(laptops: AgentFactory) -> None:
-    home = laptops.synced("alice").home
+def test_all_agent_home_files_except_the_trust_file_are_private_to_their_owner(
+    agent_factory: AgentFactory,
+) -> None:
+    home = agent_factory.synced("alice").home
     assert [path for path in home.directory.iterdir() if path.stat().st_mode & 0o077] == [home.trust_file]
 
 
-def test_a_full_disk_loses_no_statement_and_nothing_is_sent_before_it_is_saved(laptops: AgentFactory) -> None:
-    org, asked = laptops.org, laptops.org.submit_request()
-    dan, laptops.link.is_down = laptops.synced("dan"), True
+def test_a_full_disk_loses_no_statement_and_nothing_is_sent_before_it_is_saved(
+    agent_factory: AgentFactory,
+) -> None:
+    org, asked = agent_factory.org, agent_factory.org.submit_request()
+    dan, agent_factory.link.is_down = agent_factory.synced("dan"), True
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ()))
-    laptops.link.is_down = False
+    agent_factory.link.is_down = False
     dan.replica.database.run("PRAGMA max_page_count = 1")
     org.force("note", {"text": "x" * 100_000})
     large = Attachment(data=bytes(100_000))
     assert code_of(lambda: dan.send(sign(org.draft("dan"), "dan"), [large])) == "home.cannot_write"
     assert code_of(dan.sync) == "home.cannot_write"
-    assert laptops.link.calls.count("submit") == 1
-    assert not laptops.synced("dan").state.open_ceremonies
+    assert agent_factory.link.calls.count("submit") == 1
+    assert not agent_factory.synced("dan").state.open_ceremonies
 
 
 def test_a_database_locked_by_another_process_is_reported_as_busy(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", 0)
-    with laptops.open("dan").replica.database.writing():
-        assert code_of(lambda: laptops.synced("dan")) == "home.busy"
+    with agent_factory.open("dan").replica.database.writing():
+        assert code_of(lambda: agent_factory.synced("dan")) == "home.busy"
 
 
 def test_a_migration_makes_a_backup_is_atomic_and_locks_out_the_older_program(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This test invents a future schema version."""
-    org, asked, released = laptops.org, laptops.org.submit_request(), database._MIGRATIONS
-    service, laptops.link.is_down = laptops.synced("dan"), True
+    org, asked, released = agent_factory.org, agent_factory.org.submit_request(), database._MIGRATIONS
+    service, agent_factory.link.is_down = agent_factory.synced("dan"), True
     assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))
     unsent = service.replica.database.run("SELECT * FROM journal")
     with monkeypatch.context() as newer:
         newer.setattr(
             database, "_MIGRATIONS", released | {max(released) + 1: ["DROP TABLE journal", "broken off"]}
         )
-        assert code_of(lambda: laptops.open("dan"))
+        assert code_of(lambda: agent_factory.open("dan"))
         newer.setattr(
             database, "_MIGRATIONS", released | {max(released) + 1: ["ALTER TABLE journal RENAME TO unsent"]}
         )
-        assert laptops.open("dan").replica.database.run("SELECT * FROM unsent") == unsent != []
+        assert agent_factory.open("dan").replica.database.run("SELECT * FROM unsent") == unsent != []
     assert code_of(service.replica.database.writing().__enter__) == "home.format"
     backup = service.home.directory / f"replica-version-{max(released)}.backup"
     assert backup.stat().st_mode & 0o077 == 0

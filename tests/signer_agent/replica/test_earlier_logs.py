@@ -26,7 +26,7 @@ def old(people: CliOrg) -> CliOrg:
 
 
 def has_all_logs(people: CliOrg, name: str) -> bool:
-    return people.laptops.home(name).all_logs_file.exists()
+    return people.agent_factory.home(name).all_logs_file.exists()
 
 
 def findings_of(people: CliOrg, line: str) -> dict[str, str]:
@@ -40,7 +40,7 @@ def alter_first_log(page: LogPage) -> LogPage:
 
 
 def test_a_new_agent_reads_two_logs_and_says_where_its_copy_begins(old: CliOrg) -> None:
-    carol = old.laptops.synced("carol")
+    carol = old.agent_factory.synced("carol")
     assert [log.origin for log in carol.replica.logs()] == ["log.acme.example/3", "log.acme.example/4"]
     assert carol.state.checkpoint == old.org.state.checkpoint
     assert BEGINS in old.run("carol", "doctor", exit_code=None).text
@@ -103,7 +103,7 @@ def test_revocations_and_vetoes_work_if_an_earlier_log_is_unusable(
     assert not old.org.state.open_ceremonies
 
     old.link.oldest_log, old.link.change_page = 0, lambda page: page
-    assert old.laptops.synced("carol").read_all_logs() is None
+    assert old.agent_factory.synced("carol").read_all_logs() is None
 
 
 def test_a_signed_earlier_log_without_a_listed_release_is_reported(people: CliOrg) -> None:
@@ -137,13 +137,13 @@ def test_a_veto_does_not_download_the_earlier_logs(old: CliOrg) -> None:
 
 
 def test_the_complete_copy_follows_the_main_replica_without_the_coordinator(old: CliOrg) -> None:
-    carol = old.laptops.synced("carol")
+    carol = old.agent_factory.synced("carol")
     carol.read_all_logs()
     old.org.release("5.0")
     old.link.start_planned_log()
-    old.laptops.synced("carol")
+    old.agent_factory.synced("carol")
     old.link.is_down = True
-    later = old.laptops.open("carol")
+    later = old.agent_factory.open("carol")
     assert later.read_all_logs() is None
     assert later.state == old.org.state
 
@@ -162,7 +162,7 @@ def test_entries_are_not_numbered_from_the_middle_after_a_failed_download(old: C
 
 
 def test_the_download_limit_applies_to_each_earlier_log(old: CliOrg, monkeypatch: pytest.MonkeyPatch) -> None:
-    carol, dan = old.laptops.synced("carol"), old.laptops.synced("dan")
+    carol, dan = old.agent_factory.synced("carol"), old.agent_factory.synced("dan")
     largest = max(end - first for _, first, end, _ in old.link.finished)
     monkeypatch.setattr(download_buffer, "MAX_BUFFERED_ENTRIES", 3)
     assert "download limit" in str(dan.read_all_logs())

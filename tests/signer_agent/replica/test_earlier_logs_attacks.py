@@ -61,7 +61,7 @@ def mark_of(people: CliOrg, version: str) -> str | None:
 def test_earlier_logs_that_stop_early_cannot_roll_the_agent_back(people: CliOrg, ending: str) -> None:
     start_logs(people, "1.0", "2.0", "3.0")
     people.org.release("1.0", "revoke")
-    carol = people.laptops.synced("carol")
+    carol = people.agent_factory.synced("carol")
 
     def stop_after_first_log(page: LogPage) -> LogPage:
         if ending == "last page":
@@ -73,7 +73,7 @@ def test_earlier_logs_that_stop_early_cannot_roll_the_agent_back(people: CliOrg,
     assert carol.state.checkpoint == people.org.state.checkpoint
 
     people.link.change_page = lambda page: page
-    assert people.laptops.synced("carol").read_all_logs() is None
+    assert people.agent_factory.synced("carol").read_all_logs() is None
 
 
 @pytest.mark.parametrize("first_log", [0, 1])
@@ -112,7 +112,7 @@ def test_an_administrator_who_lacks_releases_does_not_sign_a_list_without_them(p
     people.org.release()
     people.link.start_new_log()
     people.link.recent_log = people.link.oldest_log = 1
-    context = read_policy_context(people.laptops.open("alice"))
+    context = read_policy_context(people.agent_factory.open("alice"))
     proposal = draft_new_log(context, set(), origin="log.acme.example/3", at=now())
     assert require_settings(proposal.policy).earlier_releases is None
 
@@ -125,7 +125,7 @@ def test_an_administrator_is_told_if_an_earlier_log_lacks_policies(
     start_logs(people, "1.0", "2.0")
     if is_truncated:
         truncate(people, 0, 2)
-    read_policy_context(people.laptops.open("alice"))
+    read_policy_context(people.agent_factory.open("alice"))
     assert ("lacks 1 earlier policy" in " ".join(capsys.readouterr().err.split())) == is_truncated
 
 
@@ -154,18 +154,18 @@ def test_a_machine_signer_does_not_ratify_a_break_glass_release_from_a_skipped_l
     for _ in range(2):
         people.link.start_planned_log()
     people.org.submit_request()
-    home = people.laptops.home("ci")
+    home = people.agent_factory.home("ci")
     home.write_settings(replace(home.read_settings(), artifacts=people.directory, approve_matching=True))
     people.build(GOOD, f"widget@1.0/{ARTIFACT}")
     output = StringIO()
-    AutoApprover(Screen(output)).approve_matching(people.laptops.synced("ci"))
+    AutoApprover(Screen(output)).approve_matching(people.agent_factory.synced("ci"))
     assert (people.signers(), output.getvalue()) == ([], "")
 
 
 def test_the_monitor_reloads_old_releases_after_it_has_read_the_earlier_logs(people: CliOrg) -> None:
     start_logs(people, "1.0", "2.0")
     people.org.release("3.0")
-    carol, reader = people.laptops.synced("carol"), ReleaseReader()
+    carol, reader = people.agent_factory.synced("carol"), ReleaseReader()
     target = Target(name="registry", product="widget", files=("*",))
 
     def list_versions() -> list[str]:
@@ -194,7 +194,7 @@ def test_votes_that_are_forged_at_the_end_of_a_finished_log_block_nobody(
     with monkeypatch.context() as patch:
         patch.setattr(people.link, "read_log", read_log)
         assert "log.blocks" in people.run("alice", "policy sign", exit_code=3).text
-    assert people.laptops.synced("alice").state == people.org.state
+    assert people.agent_factory.synced("alice").state == people.org.state
     people.run("bob", "hold widget@0.9 --reason Broken --yes")
 
 
@@ -210,7 +210,7 @@ def test_an_agent_that_joins_late_knows_the_blocks_of_a_finished_log(people: Cli
         truncate(people, 0, size)
     elif fault == "withheld":
         people.link.recent_log = people.link.oldest_log = 1
-    context = read_policy_context(people.laptops.synced("alice"))
+    context = read_policy_context(people.agent_factory.synced("alice"))
     assert context.state.blocked == context.blocked_at.keys() == blocked
     if fault == "withheld":  # Without the log, nothing proves that the release predates the theft.
         assert context.head_before(max(context.blocked_at.values()), blocked) == context.heads[0]
@@ -247,7 +247,7 @@ def test_administrators_on_both_sides_of_a_split_view_sign_one_recovery(people: 
     other.block("rita", "alice bob")
     both = org.state.blocked | other.state.blocked
     people.link.org = other
-    people.laptops.synced("bob")
+    people.agent_factory.synced("bob")
     people.link.org = org
     people.link.put_proposal(
         draft_log_change(
@@ -268,4 +268,4 @@ def test_administrators_on_both_sides_of_a_split_view_sign_one_recovery(people: 
     org.adopt(people.link.proposals[-1])
     org.log_key = "log/2"
     for name in "alice", "bob":
-        assert people.laptops.synced(name).state.blocked == both
+        assert people.agent_factory.synced(name).state.blocked == both

@@ -27,20 +27,20 @@ def refusing(code: str) -> Callable[[Envelope], None]:
 
 
 def test_an_unsent_statement_is_resent_with_its_attachments_by_the_next_command(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    org, link = laptops.org, laptops.link
+    org, link = agent_factory.org, agent_factory.link
     asked, notes = org.submit_request(), DecisionNotes(reason=REASON.digest).to_json()
-    dan, link.is_down = laptops.synced("dan"), True
+    dan, link.is_down = agent_factory.synced("dan"), True
     with pytest.raises(
         UserFacingError, match=r"Your approval of widget 1\.0 may not have reached the log"
     ) as refused:
         dan.send(approval("dan", asked, org.now, ROLES, notes=notes), [REASON])
     assert refused.value.code == "coordinator.unreachable"
     link.is_down = False
-    assert len(laptops.open("dan").sync().open_ceremonies[asked.digest].ceremony.decisions) == 1
+    assert len(agent_factory.open("dan").sync().open_ceremonies[asked.digest].ceremony.decisions) == 1
     assert link.attachments == {REASON.digest: REASON}
-    laptops.synced("dan")
+    agent_factory.synced("dan")
     assert link.calls.count("submit") == 2
 
 
@@ -53,20 +53,20 @@ def test_an_unsent_statement_is_resent_with_its_attachments_by_the_next_command(
     ],
 )
 def test_a_refused_statement_is_resent_only_if_it_is_a_rejection_or_the_error_is_temporary(
-    laptops: AgentFactory, kind: Callable[..., Envelope], code: str, is_sent_again: bool
+    agent_factory: AgentFactory, kind: Callable[..., Envelope], code: str, is_sent_again: bool
 ) -> None:
-    org, asked = laptops.org, laptops.org.submit_request()
-    dan, laptops.link.take = laptops.synced("dan"), refusing(code)
+    org, asked = agent_factory.org, agent_factory.org.submit_request()
+    dan, agent_factory.link.take = agent_factory.synced("dan"), refusing(code)
     assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == code
-    laptops.link.take = org.submit
+    agent_factory.link.take = org.submit
     dan.sync()
     assert bool(org.ceremony_state_of(asked).ceremony.decisions) == is_sent_again
 
 
-def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(laptops: AgentFactory) -> None:
-    org, link = laptops.org, laptops.link
+def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(agent_factory: AgentFactory) -> None:
+    org, link = agent_factory.org, agent_factory.link
     asked, vetoed = org.submit_request(), org.submit_request(version="2.0")
-    dan, link.is_down = laptops.synced("dan"), True
+    dan, link.is_down = agent_factory.synced("dan"), True
     stuck = approval("dan", asked, org.now, ROLES)
     code_of(lambda: dan.send(stuck, ()))
     code_of(lambda: dan.send(rejection("dan", vetoed, org.now, ROLES), ()))
@@ -78,71 +78,74 @@ def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(laptops:
 
 @pytest.mark.parametrize("is_parked_in_a_note", [False, True])
 def test_a_withheld_veto_causes_a_warning_before_and_after_the_release_is_approved(
-    laptops: AgentFactory, said: Callable[[], str], is_parked_in_a_note: bool
+    agent_factory: AgentFactory, said: Callable[[], str], is_parked_in_a_note: bool
 ) -> None:
-    org, asked = laptops.org, laptops.org.submit_request()
-    dan = laptops.synced("dan")
-    laptops.link.take = lambda sent: is_parked_in_a_note and org.force("note", sent.to_json(), asked)
+    org, asked = agent_factory.org, agent_factory.org.submit_request()
+    dan = agent_factory.synced("dan")
+    agent_factory.link.take = lambda sent: is_parked_in_a_note and org.force("note", sent.to_json(), asked)
     with pytest.raises(UserFacingError) as refused:
         dan.send(rejection("dan", asked, org.now, ROLES), ())
     assert refused.value.code == "log.withheld"
     assert "Do NOT rely" in refused.value.warnings[0]
-    laptops.synced("dan")
+    agent_factory.synced("dan")
     assert "rejection of widget 1.0 is NOT in the log" in said()
 
     org.approve(asked)
-    laptops.link.calls.clear()
+    agent_factory.link.calls.clear()
     for _ in range(2):
-        laptops.synced("dan")
+        agent_factory.synced("dan")
         assert "never reached the log, and the request was APPROVED" in said()
-    assert "submit" not in laptops.link.calls
+    assert "submit" not in agent_factory.link.calls
 
 
 @pytest.mark.parametrize("kind", [approval, rejection])
 def test_an_unsent_decision_on_an_ended_request_is_dropped_and_reported_once(
-    laptops: AgentFactory, said: Callable[[], str], kind: Callable[..., Envelope]
+    agent_factory: AgentFactory, said: Callable[[], str], kind: Callable[..., Envelope]
 ) -> None:
-    org, asked = laptops.org, laptops.org.submit_request()
-    dan, laptops.link.take = laptops.synced("dan"), lambda _: None
+    org, asked = agent_factory.org, agent_factory.org.submit_request()
+    dan, agent_factory.link.take = agent_factory.synced("dan"), lambda _: None
     assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.reject(asked, "rita")
-    laptops.synced("dan")
+    agent_factory.synced("dan")
     assert "too late to resend" in said()
-    assert laptops.synced("dan").outbox.unlogged() == []
-    assert (said(), laptops.link.calls.count("submit")) == ("", 1)
+    assert agent_factory.synced("dan").outbox.unlogged() == []
+    assert (said(), agent_factory.link.calls.count("submit")) == ("", 1)
 
 
-def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(laptops: AgentFactory) -> None:
+def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(agent_factory: AgentFactory) -> None:
     def take_and_fail(envelope: Envelope) -> None:
-        laptops.org.submit(envelope)
+        agent_factory.org.submit(envelope)
         raise QuorumsealError("coordinator.unreachable")
 
-    dan, laptops.link.take = laptops.synced("dan"), take_and_fail
-    assert code_of(lambda: dan.send(sign(laptops.org.draft("dan"), "dan"), ())) == "coordinator.unreachable"
+    dan, agent_factory.link.take = agent_factory.synced("dan"), take_and_fail
+    assert (
+        code_of(lambda: dan.send(sign(agent_factory.org.draft("dan"), "dan"), ()))
+        == "coordinator.unreachable"
+    )
     assert dan.sync().open_ceremonies
-    assert laptops.link.calls.count("submit") == 1
+    assert agent_factory.link.calls.count("submit") == 1
 
 
 def test_an_attachment_is_accepted_only_with_a_matching_digest_and_is_then_cached(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    dan, link = laptops.synced("dan"), laptops.link
+    dan, link = agent_factory.synced("dan"), agent_factory.link
     link.attachments = {REASON.digest: Attachment.of(b"looks bad", salt=bytes(16))}
     assert dan.attachments([REASON.digest]) == {}
     link.attachments = {REASON.digest: REASON}
     assert dan.attachments([REASON.digest]) == {REASON.digest: REASON}
     link.is_down = True
-    assert laptops.open("dan").attachments([REASON.digest, "sha256:other"]) == {REASON.digest: REASON}
+    assert agent_factory.open("dan").attachments([REASON.digest, "sha256:other"]) == {REASON.digest: REASON}
 
 
 def test_a_permanent_error_on_resending_is_reported_and_removes_the_statement(
-    laptops: AgentFactory, said: Callable[[], str]
+    agent_factory: AgentFactory, said: Callable[[], str]
 ) -> None:
-    dan, laptops.link.take = laptops.synced("dan"), refusing("coordinator.busy")
-    assert code_of(lambda: dan.send(sign(laptops.org.draft("dan"), "dan"), ())) == "coordinator.busy"
+    dan, agent_factory.link.take = agent_factory.synced("dan"), refusing("coordinator.busy")
+    assert code_of(lambda: dan.send(sign(agent_factory.org.draft("dan"), "dan"), ())) == "coordinator.busy"
     dan.sync()
     assert "request for widget 1.0 is not in the log yet" in said()
-    laptops.link.take = refusing("request.too_many")
+    agent_factory.link.take = refusing("request.too_many")
     dan.sync()
     assert "refused your request for widget 1.0 [request.too_many]" in said()
     assert dan.outbox.unlogged() == []

@@ -21,18 +21,20 @@ from tests.harness.keys import secret
 ORIGIN = "log.acme.example/1"
 
 
-def test_sync_reaches_the_state_of_the_coordinator_and_saves_it(laptops: AgentFactory) -> None:
-    laptops.org.release()
-    laptops.org.submit_request(version="2.0")
-    assert laptops.open("dan").sync() == laptops.org.state == laptops.open("dan").state
+def test_sync_reaches_the_state_of_the_coordinator_and_saves_it(agent_factory: AgentFactory) -> None:
+    agent_factory.org.release()
+    agent_factory.org.submit_request(version="2.0")
+    assert agent_factory.open("dan").sync() == agent_factory.org.state == agent_factory.open("dan").state
 
 
-def test_a_sync_without_new_entries_makes_one_rpc_and_needs_no_write_lock(laptops: AgentFactory) -> None:
-    alice = laptops.synced("alice")
-    laptops.link.calls.clear()
-    with laptops.open("alice").replica.database.writing():
+def test_a_sync_without_new_entries_makes_one_rpc_and_needs_no_write_lock(
+    agent_factory: AgentFactory,
+) -> None:
+    alice = agent_factory.synced("alice")
+    agent_factory.link.calls.clear()
+    with agent_factory.open("alice").replica.database.writing():
         alice.sync()
-    assert laptops.link.calls == ["read"]
+    assert agent_factory.link.calls == ["read"]
 
 
 def last_page(change: Callable[[LogPage], LogPage]) -> Callable[[LogPage], LogPage]:
@@ -64,16 +66,16 @@ LIES: dict[str, tuple[Callable[[LogPage], LogPage], str]] = {
 
 @pytest.mark.parametrize("lie", LIES)
 def test_log_pages_that_fail_verification_leave_the_replica_unchanged(
-    laptops: AgentFactory, lie: str
+    agent_factory: AgentFactory, lie: str
 ) -> None:
-    dan = laptops.synced("dan")
+    dan = agent_factory.synced("dan")
     before = dan.state
-    laptops.org.release()
-    laptops.link.change_page, code = LIES[lie]
+    agent_factory.org.release()
+    agent_factory.link.change_page, code = LIES[lie]
     assert code_of(dan.sync) == code
-    assert dan.state == before == laptops.open("dan").state
-    laptops.link.change_page = lambda page: page
-    assert dan.sync() == laptops.org.state
+    assert dan.state == before == agent_factory.open("dan").state
+    agent_factory.link.change_page = lambda page: page
+    assert dan.sync() == agent_factory.org.state
 
 
 @pytest.mark.parametrize(
@@ -86,9 +88,9 @@ def test_log_pages_that_fail_verification_leave_the_replica_unchanged(
     ],
 )
 def test_endless_log_pages_stop_at_a_limit_without_locking_the_database(
-    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, code: str
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, code: str
 ) -> None:
-    dan, other = laptops.synced("dan"), laptops.open("dan")
+    dan, other = agent_factory.synced("dan"), agent_factory.open("dan")
     sent = [dan.state.size]
 
     def endless(page: LogPage) -> LogPage:
@@ -97,181 +99,183 @@ def test_endless_log_pages_stop_at_a_limit_without_locking_the_database(
         return LogPage(origin=page.origin, start=sent[-2], entries=(bytes(100_000),), is_last=False)
 
     monkeypatch.setattr(download_buffer, limit, value)
-    laptops.link.change_page = endless
+    agent_factory.link.change_page = endless
     assert code_of(dan.sync) == code
     assert len(sent) < 30
 
 
 @pytest.mark.parametrize("page_entries", [1, 100], ids=["while it is sent", "while it is checked"])
 def test_sync_stops_at_its_time_budget_and_suggests_agent_run(
-    laptops: AgentFactory, page_entries: int
+    agent_factory: AgentFactory, page_entries: int
 ) -> None:
-    before = laptops.synced("dan").state
-    laptops.org.release()
-    laptops.link.page_entries, laptops.link.calls = page_entries, []
-    with Agent(laptops.home("dan"), laptops.link, seconds=0) as dan:
+    before = agent_factory.synced("dan").state
+    agent_factory.org.release()
+    agent_factory.link.page_entries, agent_factory.link.calls = page_entries, []
+    with Agent(agent_factory.home("dan"), agent_factory.link, seconds=0) as dan:
         assert dan.sync_if_possible() == before
         assert dan.sync_error is not None
         assert "agent run --once" in dan.sync_error.command
-    assert laptops.link.calls == ["read"]
-    assert laptops.open("dan").sync() == laptops.org.state
+    assert agent_factory.link.calls == ["read"]
+    assert agent_factory.open("dan").sync() == agent_factory.org.state
 
 
-def test_sync_refuses_a_future_dated_entry_and_cosigns_nothing(laptops: AgentFactory) -> None:
-    laptops.org.wait(2 * DAY)
-    assert code_of(laptops.open("alice").sync) == "clock.behind"
-    assert laptops.link.cosigned == []
+def test_sync_refuses_a_future_dated_entry_and_cosigns_nothing(agent_factory: AgentFactory) -> None:
+    agent_factory.org.wait(2 * DAY)
+    assert code_of(agent_factory.open("alice").sync) == "clock.behind"
+    assert agent_factory.link.cosigned == []
 
 
-def test_sync_refuses_a_commit_entry_without_a_quorum(laptops: AgentFactory) -> None:
-    dan, asked = laptops.synced("dan"), laptops.org.submit_request()
-    last = laptops.org.state.open_ceremonies[asked.digest].ceremony.last_entry
+def test_sync_refuses_a_commit_entry_without_a_quorum(agent_factory: AgentFactory) -> None:
+    dan, asked = agent_factory.synced("dan"), agent_factory.org.submit_request()
+    last = agent_factory.org.state.open_ceremonies[asked.digest].ceremony.last_entry
     commit = Entry(
         type=EntryType.COMMIT,
-        at=laptops.org.now,
+        at=agent_factory.org.now,
         policy=asked.policy,
         ceremony=asked.digest,
         previous=last,
     )
-    laptops.link.change_page = lambda page: replace(page, entries=(*page.entries, commit.data))
+    agent_factory.link.change_page = lambda page: replace(page, entries=(*page.entries, commit.data))
     assert code_of(dan.sync) == "log.broken"
 
 
-def test_unknown_signature_lines_are_stripped_from_a_stored_checkpoint(laptops: AgentFactory) -> None:
+def test_unknown_signature_lines_are_stripped_from_a_stored_checkpoint(agent_factory: AgentFactory) -> None:
     more = signature_line("stranger", bytes(1000)).encode()
-    laptops.link.change_page = lambda page: replace(page, checkpoint=page.checkpoint + more)
-    assert laptops.synced("dan").replica.logs()[-1].checkpoint == laptops.org.checkpoint()
+    agent_factory.link.change_page = lambda page: replace(page, checkpoint=page.checkpoint + more)
+    assert agent_factory.synced("dan").replica.logs()[-1].checkpoint == agent_factory.org.checkpoint()
 
 
-def test_sync_refuses_a_log_under_another_root_of_trust(laptops: AgentFactory) -> None:
-    dan = laptops.open("dan", FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),)))))
+def test_sync_refuses_a_log_under_another_root_of_trust(agent_factory: AgentFactory) -> None:
+    dan = agent_factory.open("dan", FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),)))))
     assert code_of(dan.sync) == "root.not_pinned"
-    assert laptops.open("dan").sync() == laptops.org.state
+    assert agent_factory.open("dan").sync() == agent_factory.org.state
 
 
-def test_an_agent_that_pinned_a_later_root_can_sync_from_the_first_log(laptops: AgentFactory) -> None:
-    laptops.org.release()
-    laptops.link.start_new_log()
-    laptops.org.change(root=replace(ROOT, quorum=(need("root", 3),)), by="alice bob carol")
-    laptops.org.trust = replace(laptops.org.trust, root=laptops.org.state.root.digest)
-    assert laptops.open("dan").sync() == laptops.org.state
+def test_an_agent_that_pinned_a_later_root_can_sync_from_the_first_log(agent_factory: AgentFactory) -> None:
+    agent_factory.org.release()
+    agent_factory.link.start_new_log()
+    agent_factory.org.change(root=replace(ROOT, quorum=(need("root", 3),)), by="alice bob carol")
+    agent_factory.org.trust = replace(agent_factory.org.trust, root=agent_factory.org.state.root.digest)
+    assert agent_factory.open("dan").sync() == agent_factory.org.state
 
 
-def test_an_agent_without_a_confirmed_root_only_reads(laptops: AgentFactory) -> None:
-    laptops.home("alice").trust_file.unlink()
-    alice = laptops.open("alice")
-    assert alice.read_unconfirmed() == laptops.org.state
+def test_an_agent_without_a_confirmed_root_only_reads(agent_factory: AgentFactory) -> None:
+    agent_factory.home("alice").trust_file.unlink()
+    alice = agent_factory.open("alice")
+    assert alice.read_unconfirmed() == agent_factory.org.state
     assert code_of(alice.sync) == code_of(alice.sync_if_possible) == "home.unconfirmed"
-    assert laptops.link.cosigned == []
+    assert agent_factory.link.cosigned == []
 
 
-def test_a_rolled_back_log_is_reported_and_sync_resumes_once_it_is_restored(laptops: AgentFactory) -> None:
-    backup, whole = branch_of(laptops.org), laptops.org
+def test_a_rolled_back_log_is_reported_and_sync_resumes_once_it_is_restored(
+    agent_factory: AgentFactory,
+) -> None:
+    backup, whole = branch_of(agent_factory.org), agent_factory.org
     whole.release()
-    dan, laptops.link.org = laptops.synced("dan"), backup
+    dan, agent_factory.link.org = agent_factory.synced("dan"), backup
     assert code_of(dan.sync) == "log.behind"
-    assert laptops.link.calls[-1] == "cosign"
+    assert agent_factory.link.calls[-1] == "cosign"
     assert dan.sync_if_possible() == whole.state
-    laptops.link.org = whole
+    agent_factory.link.org = whole
     assert dan.sync() == whole.state
     assert dan.sync_error is None
 
 
 @pytest.mark.parametrize("requests_on_the_other_branch", [1, 2, 3, 9])
 def test_a_split_view_is_saved_as_a_proof_and_stops_all_signing(
-    laptops: AgentFactory, requests_on_the_other_branch: int
+    agent_factory: AgentFactory, requests_on_the_other_branch: int
 ) -> None:
-    one, other = laptops.org, branch_of(laptops.org)
+    one, other = agent_factory.org, branch_of(agent_factory.org)
     one.approve(one.submit_request(), "bob")
     for number in range(requests_on_the_other_branch):
         other.submit_request(version=f"2.{number}")
-    dan, laptops.link.org = laptops.synced("dan"), other
+    dan, agent_factory.link.org = agent_factory.synced("dan"), other
     assert code_of(dan.sync) == "log.fork"
 
     (proof,) = dan.replica.split_view_proofs()
     proved = check_split_view_proof(proof, ORIGIN, [secret("log").public])
     assert set(proved) == {one.state.checkpoint, other.state.checkpoint}
-    laptops.link.org, later = one, laptops.open("dan")
+    agent_factory.link.org, later = one, agent_factory.open("dan")
     assert code_of(later.sync) == code_of(lambda: later.send(sign(one.draft("dan"), "dan"), ())) == "log.fork"
     assert proof in later.copy()
 
 
 def test_a_checkpoint_signed_by_a_retired_log_key_is_not_treated_as_a_split_view(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    thief = branch_of(laptops.org)
-    laptops.org.change(log=witnessed_log(by="log/next"))
-    laptops.org.log_key, honest = "log/next", laptops.org
+    thief = branch_of(agent_factory.org)
+    agent_factory.org.change(log=witnessed_log(by="log/next"))
+    agent_factory.org.log_key, honest = "log/next", agent_factory.org
     thief.submit_request()
-    dan, laptops.link.org = laptops.synced("dan"), thief
+    dan, agent_factory.link.org = agent_factory.synced("dan"), thief
     assert code_of(dan.sync) == "log.proof"
-    laptops.link.org = honest
+    agent_factory.link.org = honest
     assert dan.sync() == honest.state
 
 
 @pytest.mark.parametrize("requests_on_the_other_branch", [0, 1, 9])
 @pytest.mark.parametrize("has_noticed", [False, True])
 def test_an_agent_follows_a_new_log_even_if_its_replica_is_ahead_or_diverged(
-    laptops: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
+    agent_factory: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
 ) -> None:
-    other = branch_of(laptops.org)
-    laptops.org.approve(laptops.org.submit_request(), "bob")
+    other = branch_of(agent_factory.org)
+    agent_factory.org.approve(agent_factory.org.submit_request(), "bob")
     for number in range(requests_on_the_other_branch):
         other.submit_request(version=f"2.{number}")
-    dan, laptops.link.org = laptops.synced("dan"), other
+    dan, agent_factory.link.org = agent_factory.synced("dan"), other
     assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
     other.now = max(other.now, dan.state.witness_state.at)
-    laptops.link.start_new_log()
+    agent_factory.link.start_new_log()
     assert dan.sync().checkpoint == other.state.checkpoint
     assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint
 
 
-def test_a_new_log_that_forgets_a_revocation_is_not_followed(laptops: AgentFactory) -> None:
-    laptops.org.release()
-    backup = branch_of(laptops.org)
-    laptops.org.release(action="revoke")
-    dan, laptops.link.org = laptops.synced("dan"), backup
+def test_a_new_log_that_forgets_a_revocation_is_not_followed(agent_factory: AgentFactory) -> None:
+    agent_factory.org.release()
+    backup = branch_of(agent_factory.org)
+    agent_factory.org.release(action="revoke")
+    dan, agent_factory.link.org = agent_factory.synced("dan"), backup
     backup.now += DAY / 24
-    laptops.link.start_new_log()
+    agent_factory.link.start_new_log()
     assert code_of(dan.sync) == "log.broken"
 
 
 def test_a_coordinator_that_serves_a_finished_log_again_is_reported_as_rolled_back(
-    laptops: AgentFactory,
+    agent_factory: AgentFactory,
 ) -> None:
-    old = FakeTransport(branch_of(laptops.org))
+    old = FakeTransport(branch_of(agent_factory.org))
     old.org.release()
-    laptops.link.start_new_log()
-    laptops.synced("dan")
-    assert code_of(laptops.open("dan", old).sync) == "log.behind"
+    agent_factory.link.start_new_log()
+    agent_factory.synced("dan")
+    assert code_of(agent_factory.open("dan", old).sync) == "log.behind"
 
 
 @pytest.mark.parametrize("grows_meanwhile", [False, True])
 def test_two_processes_may_read_the_same_entries_at_once(
-    laptops: AgentFactory, grows_meanwhile: bool
+    agent_factory: AgentFactory, grows_meanwhile: bool
 ) -> None:
-    slow, quick = laptops.synced("dan"), laptops.open("dan", FakeTransport(laptops.org))
-    laptops.org.release()
+    slow, quick = agent_factory.synced("dan"), agent_factory.open("dan", FakeTransport(agent_factory.org))
+    agent_factory.org.release()
 
     def overtake(page: LogPage) -> LogPage:
         if page.is_last == grows_meanwhile:
-            laptops.link.change_page = lambda page: page
+            agent_factory.link.change_page = lambda page: page
             if page.is_last:
-                laptops.org.submit_request(version="2.0")
+                agent_factory.org.submit_request(version="2.0")
             quick.sync()
             if not page.is_last:
-                laptops.org.submit_request(version="2.0")
+                agent_factory.org.submit_request(version="2.0")
         return page
 
-    laptops.link.change_page = overtake
-    assert slow.sync() == laptops.org.state
+    agent_factory.link.change_page = overtake
+    assert slow.sync() == agent_factory.org.state
 
 
-def test_a_command_sees_a_consistent_state_while_another_process_syncs(laptops: AgentFactory) -> None:
-    waiting = laptops.synced("dan")
-    laptops.org.submit_request()
-    laptops.synced("dan")
+def test_a_command_sees_a_consistent_state_while_another_process_syncs(agent_factory: AgentFactory) -> None:
+    waiting = agent_factory.synced("dan")
+    agent_factory.org.submit_request()
+    agent_factory.synced("dan")
     assert ceremonies_of(waiting.history, "widget", "1.0") == []
-    laptops.link.calls.clear()
-    assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == laptops.org.state
-    assert laptops.link.calls == ["read", "wait"]
+    agent_factory.link.calls.clear()
+    assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == agent_factory.org.state
+    assert agent_factory.link.calls == ["read", "wait"]

@@ -38,21 +38,21 @@ def approves(
         rule("break-glass", QUORUM, REQUESTER_ROLES),
     )
     signers = (*POLICY.signers[:-1], signer("ci", "builders", machine=is_machine))
-    with open_agent_factory(directory, rules=rules, signers=signers) as laptops:
-        asked, home = ask(laptops.org), laptops.home("ci")
+    with open_agent_factory(directory, rules=rules, signers=signers) as agent_factory:
+        asked, home = ask(agent_factory.org), agent_factory.home("ci")
         home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
-        laptops.org.now = datetime.now(UTC)
+        agent_factory.org.now = datetime.now(UTC)
         approver = AutoApprover(Screen(StringIO()))
         for build in builds:
             if build is not None:
                 (home.directory / built_in).mkdir(exist_ok=True)
                 (home.directory / built_in / ARTIFACT).write_bytes(build)
-            approver.approve_matching(laptops.synced("ci"))
-        return has_decided(laptops, asked)
+            approver.approve_matching(agent_factory.synced("ci"))
+        return has_decided(agent_factory, asked)
 
 
-def has_decided(laptops: AgentFactory, asked: Request) -> bool:
+def has_decided(agent_factory: AgentFactory, asked: Request) -> bool:
     return any(
         decision.decision.signer == "ci"
-        for decision in laptops.org.ceremony_state_of(asked).ceremony.decisions
+        for decision in agent_factory.org.ceremony_state_of(asked).ceremony.decisions
     )
