@@ -102,7 +102,7 @@ def debian(text: bytes) -> bytes:
         (".tgz", npm({"a": "1\n"}), tgz(entry("package/a", b"1\n"), entry("package/a", b"2\n"))),
         (".tgz", npm({"a": "1\n"}), tgz(entry("package/a", b"2\n"), entry("package/a", b"2\n"))),
     ],
-    ids=["wheel", "deb", "upper layer", "later of two", "twice"],
+    ids=["wheel", "deb", "later of two", "twice"],
 )
 def test_the_diff_shows_the_text_of_the_installed_file_for_each_package_format(
     tmp_path: Path, suffix: str, old: bytes, new: bytes

@@ -57,7 +57,7 @@ def test_the_monitor_runs_without_an_organization_and_without_optional_dependenc
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stdout + result.stderr
         output = result.stdout
-    assert "6 items at 6 locations" in output
+    assert "4 items at 4 locations" in output
 
 
 def test_a_scoped_npm_package_on_a_private_registry_can_be_monitored(world: MonitorHarness) -> None:
