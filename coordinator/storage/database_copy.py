@@ -32,7 +32,7 @@ def copy_database(source_engines: Engines, target_engines: Engines) -> str | Non
             table.create(target)
             sent = 0
             for rows in _read_rows(source, table):
-                target.execute(insert(table), [row._asdict() for row in rows])
+                target.execute(insert(table), [dict(zip(table.c.keys(), row, strict=True)) for row in rows])
                 sent += _checksum(rows)
             if sent != sum(map(_checksum, _read_rows(target, table))):
                 raise UserFacingError(
