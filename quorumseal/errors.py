@@ -4,8 +4,11 @@
 Every error has a stable code, such as ``release.revoked``, that programs can rely on. Low-level code raises
 ``QuorumsealError`` with a code and named details, called facts, and the presentation layer turns the code and
 facts into sentences. Code that already knows what to tell the user raises ``UserFacingError``.
+
+Failures that call for the same action share one code. The fact ``cause`` then says which check failed.
 """
 
+import re
 from collections.abc import Mapping
 from datetime import datetime
 from enum import IntEnum
@@ -27,6 +30,21 @@ class QuorumsealError(Exception):
         super().__init__(code, facts)
         self.code = code
         self.facts: Mapping[str, Fact] = facts
+
+    @property
+    def cause(self) -> str:
+        """The fact ``cause`` if it is a short word that is safe to display, or else an empty string."""
+        cause = str(self.facts.get("cause", ""))
+        return cause if re.fullmatch(r"[a-z_.]{1,32}", cause) else ""
+
+    @property
+    def code_and_cause(self) -> str:
+        """The code, followed by the cause if there is one, such as ``request.quota open_requests``."""
+        return f"{self.code} {self.cause}".rstrip()
+
+    def identifiers(self) -> dict[str, str]:
+        """Return the JSON fields that tell a program which error occurred."""
+        return {"code": self.code, "cause": self.cause} if self.cause else {"code": self.code}
 
 
 def require(condition: bool, code: str, /, **facts: Fact) -> None:
@@ -123,6 +141,7 @@ class UserFacingError(QuorumsealError):
         code: The stable error code.
         reason: What failed and why, without a final period.
         next_step: How to fix the problem, in complete sentences. It ends with a colon if a command follows.
+        cause: Which check failed, if several checks share the code.
         command: A command that the user can paste. It is printed on its own line and is never wrapped.
         facts: Named details of the error.
     """
@@ -133,9 +152,12 @@ class UserFacingError(QuorumsealError):
         reason: str,
         next_step: str,
         *,
+        cause: str = "",
         command: str = "",
         facts: Mapping[str, Fact] | None = None,
     ) -> None:
+        if cause:
+            facts = {**(facts or {}), "cause": cause}
         super().__init__(code, **(facts or {}))
         self.reason, self.next_step = reason, next_step
         self.command = command
@@ -150,7 +172,7 @@ class UserFacingError(QuorumsealError):
         """Return the error in the form that ``--json`` prints."""
         next_step = f"{self.next_step} {self.command}".rstrip()
         message = {"reason": self.reason, "next_step": next_step, "warnings": self.warnings}
-        return {"code": self.code, "exit": int(exit_code_of(self.code)), **message}
+        return {**self.identifiers(), "exit": int(exit_code_of(self.code)), **message}
 
 
 def missing_extra_error(reason: str, extras: str) -> UserFacingError:

@@ -9,10 +9,12 @@ from hypothesis import strategies as st
 
 from quorumseal.errors import (
     BadSignatureError,
+    Fact,
     FormatError,
     InvalidKeyError,
     ProofError,
     QuorumsealError,
+    UserFacingError,
     quoted,
     require,
 )
@@ -53,3 +55,15 @@ def test_quoted_escapes_quotation_marks_and_control_characters(text: str) -> Non
     assert within.isascii()
     assert within.isprintable()
     assert not {"'", "`"} & set(within)
+
+
+def test_the_cause_of_an_error_is_a_fact_and_appears_in_its_json() -> None:
+    error = UserFacingError("proposal.name", "Failed", "Retry.", cause="several", facts={"limit": 1})
+    assert error.facts == {"limit": 1, "cause": "several"}
+    assert (error.code_and_cause, error.to_json()["cause"]) == ("proposal.name several", "several")
+
+
+@pytest.mark.parametrize("cause", ["", "https://evil.example", "run this", "a\n", "a" * 33, 7, ("a",)])
+def test_a_cause_that_is_not_a_short_word_is_never_displayed(cause: Fact) -> None:
+    error = QuorumsealError("request.quota", cause=cause)
+    assert (error.code_and_cause, error.identifiers()) == ("request.quota", {"code": "request.quota"})

@@ -23,29 +23,29 @@ _REASONS: Final = {
     "policy.expired": "the policy had expired",
     "break_glass.quota": "the quota of break-glass releases was used up",
     "break_glass.report_due": "the report for an earlier break-glass release was overdue",
-    "request.other_bytes": "that version was already approved with different files",
+    "request.version_used other_files": "that version was already approved with different files",
     "request.already_approved": "that version was already approved",
     "request.not_allowed": "the policy does not allow its signer to make such a request",
-    "request.waiver": "the policy does not allow the check to be waived",
+    "request.not_allowed waiver": "the policy does not allow the check to be waived",
     "release.revoked": "the version or its files were revoked",
     "release.held": "the version or its files were on hold",
-    "hold.repeated": "its signer had already reached the limit of holds on the release",
-    "decision.requester": "the requester's own approval is not allowed",
-    "decision.no_role": "its signer has none of the required roles",
+    "request.repeated hold": "its signer had already reached the limit of holds on the release",
+    "decision.not_allowed requester": "the requester's own approval is not allowed",
+    "decision.not_allowed no_role": "its signer has none of the required roles",
     "decision.checks": "a required check was missing",
     "decision.final": "its signer had already rejected the request",
-    "extension.not_allowed": "only the requester can extend the deadline",
-    "extension.too_many": "all deadline extensions were used up",
+    "statement.not_allowed extension": "only the requester can extend the deadline",
+    "statement.quota extensions": "all deadline extensions were used up",
     "statement.repeated": "the same statement was already in the log",
     "request.target_files": "a pattern of one of the product's targets matched no file",
-    "confirmation.mismatch": "the publisher confirmed a different policy or list of outcomes",
-    "cosignature.needless": "its checkpoint is redundant or belongs to a different history",
+    "confirmation.stale mismatch": "the publisher confirmed a different policy or list of outcomes",
+    "cosignature.not_needed": "its checkpoint is redundant or belongs to a different history",
 }
 
 
 def reason_text(error: QuorumsealError) -> str:
     """Return a clause that explains why the rules refuse something, followed by the error code."""
-    return f"{_REASONS.get(error.code, 'the rules do not allow it')} [{error.code}]"
+    return f"{_REASONS.get(error.code_and_cause, 'the rules do not allow it')} [{error.code_and_cause}]"
 
 
 def ending_text(ending: EndReason | None) -> str:

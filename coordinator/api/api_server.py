@@ -120,7 +120,7 @@ class ApiServer:
             else:
                 reason = f"The coordinator cannot listen on {visible(self._listen)} with its certificate"
                 next_step = "Check the listen, tls_certificate, and tls_key settings in coordinator.toml."
-            raise UserFacingError("settings.listen", reason, next_step) from None
+            raise UserFacingError("settings.unusable", reason, next_step, cause="listen") from None
 
 
 def _is_port_in_use(listen: str) -> bool:

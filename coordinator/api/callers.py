@@ -78,7 +78,7 @@ class Authenticator:
         """Authenticate a CI job, which has no key. A service verifies the token from its CI provider."""
         admit, head = self._find_admission(), self._writer.head
         if admit is None or head is None:
-            raise QuorumsealError("job.closed")
+            raise QuorumsealError("job.disabled")
         _check_version(metadata)
         header = ",".join(str(value) for name, value in metadata if name == AUTH_HEADER)
         job = await admit(header, head.state)

@@ -252,7 +252,7 @@ def _error_of(error: Exception, method: str, caller: Caller | None) -> Quorumsea
         return QuorumsealError("coordinator.busy")
     if not isinstance(error, QuorumsealError):
         _log.error("Internal error while handling an RPC.", exc_info=error, extra=about)
-        return QuorumsealError("coordinator.defect")
+        return QuorumsealError("coordinator.internal_error")
     # Errors of unauthenticated callers are not logged, because anyone could then fill the disk.
     if caller is not None and error.code not in RETRYABLE_CODES:
         _log.info("Rejected an RPC.", extra=about)
@@ -262,7 +262,7 @@ def _error_of(error: Exception, method: str, caller: Caller | None) -> Quorumsea
 def _outcome_of(error: QuorumsealError) -> CallOutcome:
     if status_of(error) is grpc.StatusCode.UNAVAILABLE:
         return CallOutcome.UNAVAILABLE
-    return CallOutcome.FAILED if error.code == "coordinator.defect" else CallOutcome.REFUSED
+    return CallOutcome.FAILED if error.code == "coordinator.internal_error" else CallOutcome.REFUSED
 
 
 async def _abort(context: _Context, error: QuorumsealError) -> None:

@@ -30,7 +30,7 @@ CallHandler: TypeAlias = Callable[[ServiceCall], "bytes | Future[bytes]"]
 """A function that answers a service's RPCs. Its running time is charged to the caller, and it must not block.
 
 To answer later, the function returns a future, which is canceled when the caller stops waiting. The function
-may raise a ``QuorumsealError`` whose code starts with ``add_on.``.
+may raise a ``QuorumsealError`` whose code starts with ``service.``.
 """
 
 

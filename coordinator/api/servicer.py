@@ -138,7 +138,7 @@ def take_statement(
     """
     state_machine = batch.state_machine
     before = state_machine.state
-    require(before is not None, "coordinator.not_founded")
+    require(before is not None, "coordinator.not_set_up")
     statement = state_machine.submit(envelope)
     if state_machine.state is before:
         return statement, False  # Do not restore attachments that were erased since the first submission.
@@ -146,7 +146,7 @@ def take_statement(
     # Only a rejection or a key block is accepted with unreadable notes. The digests in such notes may not all
     # refer to attachments.
     if not isinstance(statement_notes(statement), Unreadable):
-        require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
+        require(attachments_of(statement) <= attachments.keys(), "attachment.mismatch", cause="missing")
     size = sum(len(attachment.data) for attachment in attachments.values())
     _charge(batch.transaction, statement.signer, size, daily_bytes, at=state_machine.at)
     for attachment in attachments.values():
@@ -162,7 +162,7 @@ def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, 
     today = at.date().isoformat().encode()
     day, _, counted = (transaction.kv_get(_QUOTA, signer) or b"").partition(b" ")
     used = size + (int(counted) if day == today else 0)
-    require(used <= daily_bytes, "attachment.quota", signer=signer, limit=daily_bytes)
+    require(used <= daily_bytes, "statement.quota", cause="attachments", signer=signer, limit=daily_bytes)
     transaction.kv_put(_QUOTA, signer, b"%b %d" % (today, used))
 
 
@@ -348,7 +348,7 @@ class CoordinatorServicer:
         wait_seconds = _read_wait(request.max_wait)
         handler = self._find_handler(request.add_on)
         if handler is None:
-            raise QuorumsealError("add_on.unknown")
+            raise QuorumsealError("service.unknown")
         call = ServiceCall(caller=slot.caller.name, key=slot.caller.key, message=request.message)
         answer = await slot.in_thread(partial(handler, call))
         if isinstance(answer, bytes):
@@ -365,7 +365,7 @@ class CoordinatorServicer:
     def _state(self) -> LogState:
         head = self._writer.head
         if head is None:
-            raise QuorumsealError("coordinator.not_founded")
+            raise QuorumsealError("coordinator.not_set_up")
         return head.state
 
     async def _ceremony(self, slot: ConcurrencySlot, digest: str) -> CeremonyState:

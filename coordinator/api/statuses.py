@@ -12,12 +12,12 @@ from quorumseal.rpc.errors import HALTED_CODES, RETRYABLE_CODES, write_fact
 
 MAX_MESSAGE_CHARACTERS: Final = 300
 _STATUSES: Final = {
-    StatusCode.INTERNAL: r"coordinator\.defect",
+    StatusCode.INTERNAL: r"coordinator\.internal_error",
     StatusCode.UNAUTHENTICATED: r"caller\.(token|unknown|clock)|job\.token|invitation\.unknown",
-    StatusCode.PERMISSION_DENIED: r".*\.(not_allowed|no_role)|key\.(blocked|unlisted)|decision\.requester",
-    StatusCode.RESOURCE_EXHAUSTED: r"limit\..*|.*(quota|too_many|too_often|too_soon|no_room|full|_size)",
-    StatusCode.INVALID_ARGUMENT: r"(format|message|attachment)\..*|.*\.(signature|name_.*|wrong_upload)"
-    r"|(statement|request|proposal)\.(too_large|invalid|subjects)",
+    StatusCode.PERMISSION_DENIED: r".*\.not_allowed|key\.(blocked|unlisted)",
+    StatusCode.RESOURCE_EXHAUSTED: r"limit\..*|.*(quota|too_many|no_room|full)",
+    StatusCode.INVALID_ARGUMENT: r"(format|message|attachment)\..*|.*\.(signature|file_name|wrong_upload)"
+    r"|(statement|request|proposal)\.(too_large|subjects)|request\.invalid",
     StatusCode.NOT_FOUND: r".*\.(unknown|missing)",
     StatusCode.ALREADY_EXISTS: r".*\.(repeated|taken|open_exists|already_.*)",
 }

@@ -137,8 +137,10 @@ class ArtifactService:
         """
         request = ceremony.request
         uploader = _identify_uploader(caller, ceremony)
-        require(digest in hashes_of(request), "storage.unnamed")
-        require(offset + len(chunk.data) <= chunk.size <= MAX_FILE_BYTES, "storage.file_size")
+        require(digest in hashes_of(request), "storage.refused", cause="unlisted")
+        require(
+            offset + len(chunk.data) <= chunk.size <= MAX_FILE_BYTES, "storage.no_room", cause="file_size"
+        )
         partial = self._partials / uploader / f"{request.digest.removeprefix('sha256:')}.{digest.hex()}"
         self._last_chunk_at[request.digest] = self._writer.clock.now()
         return self._append(partial, digest, offset, chunk, ceremony)
@@ -148,7 +150,9 @@ class ArtifactService:
     ) -> int:
         """Like ``write``, but for an administrator's upload of a ``shipped.txt``, which no request names."""
         require(caller.is_in_root, "storage.not_allowed")
-        require(digest in find_shipped_lists(self._writer.storage, state), "storage.unnamed")
+        require(
+            digest in find_shipped_lists(self._writer.storage, state), "storage.refused", cause="unlisted"
+        )
         require(offset + len(chunk.data) <= chunk.size <= MAX_SHIPPED_BYTES, "limit.size")
         partial = self._partials / caller.name / f"shipped.{digest.hex()}"
         self._swept = None  # Delete the lists of evicted proposals first, so that they cannot pile up.
@@ -171,7 +175,7 @@ class ArtifactService:
             rest, free = chunk.size - received, shutil.disk_usage(partial.parent).free
             if ceremony is not None:
                 self._check_quotas(ceremony, digest, partial, chunk.size, rest)
-            require(free - rest >= self._settings.min_free_mib * MIB, "storage.full")
+            require(free - rest >= self._settings.min_free_mib * MIB, "storage.no_room", cause="disk")
             with partial.open("ab") as file:
                 received += file.write(chunk.data if offset == received else b"")
             if received == chunk.size:
@@ -234,12 +238,12 @@ class ArtifactService:
     ) -> None:
         settings, request = self._settings, ceremony.request
         with self._lock:
-            require(not ceremony.is_committed or digest in self._approved, "storage.expired")
+            require(not ceremony.is_committed or digest in self._approved, "storage.refused", cause="expired")
             in_release = size + self._total(hashes_of(request))
             unapproved = self._total({*self._unapproved.get(partial.parent.name, ())} - self._approved)
             unapproved += rest + sum(path.stat().st_size for path in partial.parent.iterdir())
-        require(in_release <= settings.max_release_mib * MIB, "storage.release_size")
-        require(unapproved <= settings.max_unapproved_mib * MIB, "storage.quota")
+        require(in_release <= settings.max_release_mib * MIB, "storage.no_room", cause="release_size")
+        require(unapproved <= settings.max_unapproved_mib * MIB, "storage.no_room", cause="quota")
 
     def _total(self, digests: Iterable[bytes]) -> int:
         return sum(self._sizes.get(digest, 0) for digest in set(digests))
@@ -274,7 +278,7 @@ def _identify_uploader(caller: Caller, ceremony: CeremonyState) -> str:
     has_ticket = caller.ticket_for == request.digest
     may_upload = caller.is_listed and (ceremony.is_committed or caller.name == request.signer)
     require(has_ticket or may_upload, "storage.not_allowed")
-    require(ceremony.ending is None or ceremony.is_committed, "storage.ended")
+    require(ceremony.ending is None or ceremony.is_committed, "storage.refused", cause="ended")
     return request.signer if has_ticket else caller.name
 
 

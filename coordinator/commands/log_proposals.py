@@ -53,7 +53,7 @@ def propose_log(
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:
-            raise QuorumsealError("coordinator.not_founded")
+            raise QuorumsealError("coordinator.not_set_up")
         proposal = draft_log_change(
             head.state, transaction, origin=origin, log_key=key, at=at, also_blocked=also_blocked
         )

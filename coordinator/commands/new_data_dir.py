@@ -128,7 +128,9 @@ def making_directory(
     address, listen = _choose_addresses(layout)
     if taken := [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]:
         reason = f"{shell_quote(str(directory.path / taken[0]))} already exists, and will not be overwritten"
-        raise UserFacingError("usage.exists", reason, "Specify a different directory with --data-dir.")
+        raise UserFacingError(
+            "usage.file", reason, "Specify a different directory with --data-dir.", cause="exists"
+        )
     is_new = not os.path.lexists(directory.path)
     try:
         _make_private_directory(directory.path)
@@ -167,7 +169,7 @@ def open_unused_database(settings: CoordinatorSettings) -> Storage:
             if transaction.size or load_membership(transaction).bootstrap is not None:
                 reason = f"Another coordinator for {settings.organization} already uses that database"
                 next_step = "Use an empty database. For a standby, copy the existing data directory instead."
-                raise UserFacingError("usage.exists", reason, next_step)
+                raise UserFacingError("usage.file", reason, next_step, cause="exists")
         unless_returned.pop_all()
     return storage
 

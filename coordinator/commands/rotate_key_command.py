@@ -57,7 +57,7 @@ def run(options: Options) -> int:
             state, keys = check_database(settings, storage), settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
                 reason = "The policy administrators have not yet signed the first policy of this log"
-                raise UserFacingError("coordinator.not_founded", reason, "Try again after they have signed.")
+                raise UserFacingError("coordinator.not_set_up", reason, "Try again after they have signed.")
             if len(keys) > 1 and keys[-1] == state.policy.log.key and options.key is None:
                 _retire(settings, as_json=options.json)
             else:

@@ -222,7 +222,7 @@ class _Demo:
         self._screen.line()
         if self._start(name, arguments, at_terminal=True).wait():
             reason = f"The demo was canceled because {name} did not sign"
-            raise UserFacingError("dialogue.declined", reason, "To start over, run the command again.")
+            raise UserFacingError("prompt.declined", reason, "To start over, run the command again.")
         self._screen.line()
 
     def _run_visibly(self, name: str, arguments: Sequence[str], cwd: Path, exit_code: int) -> None:

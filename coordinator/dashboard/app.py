@@ -63,7 +63,7 @@ _ERROR_PAGES: Final = {
     NOT_FOUND: (404, "Page not found", "Check the URL, or find the release in the list of releases."),
     BUSY: (503, "The dashboard is busy", "Try again in a moment."),
     TOO_LARGE: (500, "This page is too large", "To get all the data, run: quorumseal audit export"),
-    "coordinator.not_founded": (503, "Setup is not complete", "Not all initial signers have signed yet."),
+    "coordinator.not_set_up": (503, "Setup is not complete", "Not all initial signers have signed yet."),
 }
 _INTERNAL_ERROR_PAGE: Final = (
     500,

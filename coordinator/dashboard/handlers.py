@@ -24,7 +24,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 
-TOO_LARGE: Final = "dashboard.too_large"
+TOO_LARGE: Final = "limit.size"
 MAX_PAGE_BYTES: Final = 4 << 20
 _MAX_QUERY_CHARS: Final = 200
 _COLUMNS: Final = "date release state break_glass approvers warnings minutes"

@@ -50,7 +50,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes, decision_notes
 
-NOT_ASKED: Final = "phone.not_asked"
+NOT_ASKED: Final = "phone.no_request"
 """The error code for both an unauthorized and an unknown request, so that callers cannot tell them apart."""
 _STATUS_BY_VALIDITY: Final = {
     Validity.GOOD: "approved",
@@ -58,7 +58,7 @@ _STATUS_BY_VALIDITY: Final = {
     Validity.AWAITS_WITNESS: "needs-witness",
 }
 
-TOO_LARGE: Final = "phone.too_large"
+TOO_LARGE: Final = "statement.too_large"
 MAX_BODY_VALUES: Final = 32
 """The page sends a few fixed fields whose values are base64 strings, so an honest body has about ten."""
 MAX_ENROLLMENT_BYTES: Final = 8 << 10
@@ -266,13 +266,13 @@ def _make_endpoint(
         except QuorumsealError as error:
             is_transient = error.code.startswith(_TRANSIENT_CODE_PREFIXES)
             status = HTTPStatus.SERVICE_UNAVAILABLE if is_transient else HTTPStatus.BAD_REQUEST
-            return JSONResponse({"code": error.code}, status)
+            return JSONResponse(error.identifiers(), status)
         except (TimeoutError, ClientDisconnect, asyncio.CancelledError):
             # These errors are not logged, because anyone could cause them to flood the application log.
             return JSONResponse({"code": BUSY}, HTTPStatus.SERVICE_UNAVAILABLE)
         except Exception:
             logging.getLogger("dashboard").exception("Failed to handle a request from the approval page")
-            return JSONResponse({"code": "dashboard.broken"}, HTTPStatus.INTERNAL_SERVER_ERROR)
+            return JSONResponse({"code": "coordinator.internal_error"}, HTTPStatus.INTERNAL_SERVER_ERROR)
 
     return answer
 

@@ -115,7 +115,9 @@ class HighWaterMark:
             ) from None
 
     def _unusable(self, reason: str, next_step: str) -> UserFacingError:
-        return UserFacingError("coordinator.mark", f"the high-water mark {self.file} {reason}", next_step)
+        return UserFacingError(
+            "coordinator.high_water_mark", f"the high-water mark {self.file} {reason}", next_step
+        )
 
 
 def _write_slot(count: int, checkpoint: Checkpoint) -> bytes:
@@ -319,7 +321,7 @@ def _find_status_mismatch(transaction: Transaction) -> UserFacingError | None:
     if not transaction.kv_items(MISSING_STATUS_KIND):
         return None
     return UserFacingError(
-        "log.rewound",
+        "log.rolled_back",
         "a published status file contains a policy or an outcome that is missing from the database",
         "To see what is missing and how to continue:",
         command="quorumseal coordinator restore",
@@ -360,7 +362,7 @@ def _find_loss(
         )
     else:
         return UserFacingError(
-            "log.rewound",
+            "log.rolled_back",
             f"the log has two histories: {source} has seen entries that differ from those in the database",
             "Keep all files, and contact your auditor. To propose a new log to the policy administrators:",
             command=f"{RESTORE} status.json --new-log --data-dir NEW",
@@ -369,7 +371,7 @@ def _find_loss(
         'Ask a member to run "quorumseal fetch --log FILE", and restore that file. If no member with the '
         "missing entries is available, add --new-log to propose a new log to the policy administrators:"
     )
-    return UserFacingError("log.rewound", reason, next_step, command=RESTORE)
+    return UserFacingError("log.rolled_back", reason, next_step, command=RESTORE)
 
 
 def _write_checkpoint(checkpoint: Checkpoint) -> bytes:

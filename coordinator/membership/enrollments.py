@@ -24,9 +24,9 @@ _RETENTION: Final = timedelta(days=30)
 
 def check_usable(invitation: EnrollmentCredential, members: MemberDirectory, *, at: datetime) -> None:
     """Raise an error if the invitation has been withdrawn, has been used, or has expired."""
-    require(not invitation.is_withdrawn, "invitation.withdrawn")
+    require(not invitation.is_withdrawn, "invitation.expired", cause="withdrawn")
     require(invitation.envelope is None, "invitation.used")
-    require(invitation.key.id in members.active_credentials, "invitation.withdrawn")
+    require(invitation.key.id in members.active_credentials, "invitation.expired", cause="withdrawn")
     require(invitation.expires is None or at < invitation.expires, "invitation.expired")
 
 
@@ -46,7 +46,9 @@ def enroll(
         return
     else:
         check_usable(credential, members, at=at)
-    require((enrollment.name, enrollment.voucher) == (credential.name, credential.key), "enrollment.voucher")
+    require(
+        (enrollment.name, enrollment.voucher) == (credential.name, credential.key), "enrollment.unauthorized"
+    )
     require((enrollment.key is None) == credential.is_for_auditor, "enrollment.keys")
     page = enrollment.key.application if enrollment.key and enrollment.key.is_passkey else None
     require(page == credential.page, "enrollment.keys")
@@ -93,7 +95,7 @@ def _own_key_as_credential(enrollment: Enrollment, members: MemberDirectory) -> 
     key, state = enrollment.voucher, members.state
     signers = () if state is None else (*state.policy.signers, *state.root.signers)
     if not any(signer.name == enrollment.name and key in signer.keys for signer in signers):
-        raise QuorumsealError("enrollment.voucher")
+        raise QuorumsealError("enrollment.unauthorized")
     require(key.id not in members.blocked, "key.blocked", signer=enrollment.name)
     return EnrollmentCredential(name=enrollment.name, key=key)
 

@@ -87,7 +87,7 @@ def take_proposal(
         raise QuorumsealError("proposal.stale")
     check_valid_successor(sent, state, transaction)  # This also bounds the cost of verifying signatures.
     sent = _with_valid_signatures(sent, state)
-    require(at < sent.policy.expires, "proposal.expired", expired=sent.policy.expires)
+    require(at < sent.policy.expires, "proposal.stale", cause="expired", expired=sent.policy.expires)
     size = len(canonical_json(replace(sent, inherited=()).to_json()))
     require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
     require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
@@ -196,7 +196,7 @@ def _with_valid_signatures(proposal: Proposal, state: LogState) -> Proposal:
     themselves.
     """
     valid = merge_proposals(None, proposal, state)
-    require(bool(_current_root_signatures(valid)), "proposal.not_signed")
+    require(bool(_current_root_signatures(valid)), "proposal.unsigned", cause="no_signature")
     return valid
 
 
@@ -312,7 +312,7 @@ def _members_of(batch: Batch) -> MemberDirectory:
 def take_enrollment(envelope: Envelope, organization: str, batch: Batch) -> str:
     """Verify a signed enrollment, store it, and return its name. This is a work item for the writer."""
     enrollment = open_enrollment(envelope)
-    require(enrollment.organization == organization, "enrollment.voucher")
+    require(enrollment.organization == organization, "enrollment.unauthorized")
     enroll(batch.transaction, _members_of(batch), envelope, enrollment, at=batch.state_machine.at)
     run_maintenance(batch)
     return enrollment.name

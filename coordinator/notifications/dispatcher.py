@@ -211,7 +211,7 @@ class ChannelDispatcher:
                 "In coordinator.toml, add to.NAME for each of them to a channel under [notifications], and "
                 "restart the coordinator."
             )
-            raise UserFacingError("notification.unreached", reason, next_step)
+            raise UserFacingError("notification.undelivered", reason, next_step, cause="no_address")
 
     def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
         """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""

@@ -97,9 +97,10 @@ class PublishDirectory(Frozen, kw_only=False):
                 os.close(directory)
         except OSError as error:
             raise UserFacingError(
-                "publication.directory",
+                "publication.failed",
                 f"cannot publish {name} in {self.path}: {error.strerror}",
                 "Check that the directory has free space and is writable by the coordinator.",
+                cause="directory",
             ) from None
 
 

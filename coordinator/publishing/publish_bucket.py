@@ -60,4 +60,6 @@ def _reporting_failures() -> Iterator[None]:
         yield
     except OSError as error:
         reason, _, fix = str(error).partition(". ")
-        raise UserFacingError("publication.bucket", f"cannot publish: {reason}", fix) from None
+        raise UserFacingError(
+            "publication.failed", f"cannot publish: {reason}", fix, cause="bucket"
+        ) from None

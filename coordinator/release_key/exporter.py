@@ -115,4 +115,10 @@ def _require_fresh_status(context: ServiceContext) -> None:
         context.renew_status(MAX_STATUS_AGE / 2)
         reason = "The release key cannot sign until the witnesses have cosigned the current log"
         next_step = "Ask a witness to run:"
-        raise UserFacingError("release_key.waiting", reason, next_step, command="quorumseal agent run --once")
+        raise UserFacingError(
+            "release.unwitnessed",
+            reason,
+            next_step,
+            cause="release_key",
+            command="quorumseal agent run --once",
+        )

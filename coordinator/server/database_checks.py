@@ -28,7 +28,7 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
     if state is not None and state.policy.log.key not in settings.public_log_keys() and rollback is None:
         raise other_log_key(settings)
     # A database that is only waiting for witnesses is accepted, because they need a server to connect to.
-    if rollback is not None and rollback.code == "log.rewound":
+    if rollback is not None and rollback.code == "log.rolled_back":
         raise rollback
     return state
 

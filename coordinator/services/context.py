@@ -77,7 +77,7 @@ class ServiceContext:
             self._grown.wait_for(lambda: self._size() > seen, wait_seconds)
         with self._writer.storage.reading() as transaction:
             if (head := load_head(transaction)) is None:
-                raise QuorumsealError("coordinator.not_founded")
+                raise QuorumsealError("coordinator.not_set_up")
             self._seen.size = head.state.size
             outer, self._seen.reading = getattr(self._seen, "reading", None), transaction
             try:
@@ -109,7 +109,7 @@ class ServiceContext:
             snapshot, head = load_membership(transaction), self._writer.head
         invitation = snapshot.credentials.get(key_id)
         if invitation is None or invitation.page is None:
-            raise QuorumsealError("enrollment.voucher")
+            raise QuorumsealError("enrollment.unauthorized")
         check_usable(
             invitation, MemberDirectory(snapshot, None if head is None else head.state), at=self.now()
         )

@@ -65,7 +65,13 @@ from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
 
 RETRY_SECONDS: Final = 15.0
-_FINAL_CODES: Final = ("job.token", "request.", "release.", "attachment.missing")
+_FINAL_CODES: Final = (
+    "job.token",
+    "request.",
+    "release.",
+    "status.full request",
+    "attachment.mismatch missing",
+)
 """Prefixes of the error codes that are permanent, because a retry under the same policy would fail again."""
 _log = logging.getLogger("ci")
 
@@ -108,7 +114,7 @@ class JobResumer:
                     self._resume(ceremony, state)
                 except QuorumsealError as error:
                     explained = explain_to_member(error)
-                    if error.code.startswith(_FINAL_CODES):
+                    if error.code_and_cause.startswith(_FINAL_CODES):
                         _log.warning("The job for %s must run again: %s", ceremony.release, explained.reason)
                     else:  # An issuer that is down must not delay the jobs of another issuer.
                         temporary_failure = explained
@@ -195,7 +201,7 @@ class OidcAdmission:
         state: LogState,
         sent: RequestReleaseForJobRequest,
     ) -> str | None:
-        require(TOKEN_FILE not in sent.evidence, "request.name_twice", name=TOKEN_FILE)
+        require(TOKEN_FILE not in sent.evidence, "request.file_name", cause="duplicate", name=TOKEN_FILE)
         files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
         params = JobRequestParams(
             product=release[0],

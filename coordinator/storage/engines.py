@@ -161,9 +161,10 @@ def read_url(database: str) -> URL:
             case "sqlite" if url.database and url.database != ":memory:":
                 return read_url(url.database)
     raise UserFacingError(
-        "usage.database",
+        "usage.settings",
         "the database must be a file path or a URL that starts with postgresql://",
         "Correct the value. If the user name or password contains an @, write it as %40.",
+        cause="database",
     )
 
 

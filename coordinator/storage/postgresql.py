@@ -78,9 +78,10 @@ class PostgresConnections:
             engine = create_engine(self._url, connect_args=options | unprepared, hide_parameters=True, **pool)
         except ImportError:
             raise UserFacingError(
-                "usage.extra",
+                "usage.install",
                 "the PostgreSQL driver is not installed",
                 "To install it, run this command in your Quorumseal source directory:",
+                cause="driver",
                 command="pipx install --force '.[agent,coordinator,postgresql]'",
             ) from None
 

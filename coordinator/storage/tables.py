@@ -160,9 +160,10 @@ def newer_database() -> UserFacingError:
 def incomplete() -> UserFacingError:
     """Return the error for a database with missing or inconsistent data."""
     return UserFacingError(
-        "coordinator.incomplete",
+        "coordinator.needs_restore",
         "parts of this database are missing, possibly because a restore was interrupted",
         "To restore the database again:",
+        cause="incomplete",
         command=RESTORE,
     )
 

@@ -22,7 +22,7 @@ groups:
           action: "Read that coordinator's application log to find the cause. If QuorumsealDown is firing too, resolve it first."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealstandbymissing"
       - alert: QuorumsealFault
-        expr: quorumseal_fault{code!="add_on.failed"} > 0
+        expr: quorumseal_fault{code!="service.failed"} > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -30,7 +30,7 @@ groups:
           action: "Run `quorumseal doctor` for instructions."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealfault"
       - alert: QuorumsealServiceFails
-        expr: quorumseal_fault{code="add_on.failed"} > 0
+        expr: quorumseal_fault{code="service.failed"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -19,9 +19,7 @@ from typing import Final
 from docs.tools.cli_reference import mark_code, wrap
 from docs.tools.shell_files import EXIT_MEANINGS
 from quorumseal.errors import ExitCode, exit_code_of
-from quorumseal.interop.rfc3161 import _REASONS as TIMESTAMP_REASONS
 from quorumseal.messages import errors as member_messages
-from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.verification import error_messages as consumer_messages
 
 ROOT: Final = Path(__file__).resolve().parents[2]
@@ -29,11 +27,6 @@ _DATA_FILE: Final = "docs/tools/error_reference.toml"
 _DATA: Final = tomllib.loads((ROOT / _DATA_FILE).read_text())
 _SOURCES: Final = ("quorumseal", "auditor", "coordinator", "signer_agent", "verifier_go/internal")
 _CODE: Final = r"[a-z_]{2,}\.[a-z][a-z0-9_]+"
-_DYNAMIC_CODES: Final = {
-    "f'ceremony.{code}'": [f"ceremony.{reason}" for reason in EndReason if reason is not EndReason.REJECTED],
-    "f'timestamp.{code}'": [f"timestamp.{name}" for name in TIMESTAMP_REASONS],
-}
-"""The codes that each expression in the source can produce."""
 _AREAS: Final = {prefix: area for area in _DATA["areas"] for prefix in area["prefixes"].split()}
 
 
@@ -58,7 +51,7 @@ def find_codes(root: Path) -> tuple[dict[str, str], dict[str, list[str]]]:
 
 
 def _find_codes_in(node: ast.AST, file: str) -> list[str]:
-    """Return the codes that a node spells out or builds. Exit if it builds codes that we cannot list."""
+    """Return the codes that a node spells out. Exit if it builds a code, which could not be listed."""
     if isinstance(node, ast.Constant):
         return re.findall(f"^{_CODE}$", str(node.value))
     built: ast.expr
@@ -73,12 +66,7 @@ def _find_codes_in(node: ast.AST, file: str) -> list[str]:
             return []
     if not isinstance(built, ast.JoinedStr | ast.BinOp) and ".format(" not in ast.unparse(built):
         return []
-    if (expression := ast.unparse(built)) not in _DYNAMIC_CODES:
-        sys.exit(
-            f"{file} builds error codes with {expression}. Write each code as a literal string, "
-            "or list the codes in _DYNAMIC_CODES in docs/tools/error_reference.py."
-        )
-    return _DYNAMIC_CODES[expression]
+    sys.exit(f"{file} builds error codes with {ast.unparse(built)}. Write each code as a literal string.")
 
 
 def _describe(reason: str, next_step: str, command: str = "") -> str:

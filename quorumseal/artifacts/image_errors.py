@@ -10,13 +10,13 @@ _NEXT_STEPS: Final = {
     "image.reference": "Write the image reference as you would for docker pull.",
     "image.unknown": "Check the image name, and check that the image was pushed.",
     "image.unreachable": "Check the image name and your network connection, then try again.",
-    "image.other_bytes": "Notify the operator of the registry.",
+    "image.mismatch": "Notify the operator of the registry.",
 }
 
 
 class ImageError(UserFacingError):
     """A problem with an image or a registry. The reason is escaped, because it may quote the registry."""
 
-    def __init__(self, code: str, reason: str, next_step: str = "") -> None:
+    def __init__(self, code: str, reason: str, next_step: str = "", *, cause: str = "") -> None:
         next_step = next_step or _NEXT_STEPS.get(code, "Contact the person who pushed the image.")
-        super().__init__(code, visible(reason), next_step)
+        super().__init__(code, visible(reason), next_step, cause=cause)

@@ -197,9 +197,10 @@ def read_descriptor(value: Any) -> Descriptor:
         refuse_image("one of its manifests or blobs has no valid media type or size")
     if value.get("urls") or "foreign" in media_type or "nondistributable" in media_type:
         raise ImageError(
-            "image.foreign_layer",
+            "image.malformed",
             "one of its layers is on another server, which may change or delete it",
             "Push the image with all its layers (dockerd: --allow-nondistributable-artifacts).",
+            cause="external_layer",
         )
     if (embedded := value.get("data")) and not _is_embedded_copy(embedded, digest):
         refuse_image("it embeds a copy of a manifest or blob that differs from the original")

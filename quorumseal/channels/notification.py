@@ -84,7 +84,7 @@ class SendError(UserFacingError):
 
     def __init__(self, reason: str, *, is_down: bool = False) -> None:
         next_step = "Sending is retried for a week. Check the receiver and the [notifications] settings."
-        super().__init__("notification.not_taken", reason, next_step)
+        super().__init__("notification.undelivered", reason, next_step, cause="refused")
         self.is_down = is_down
         """Whether the whole channel is unavailable, so that messages to other people would also fail."""
 

@@ -65,7 +65,7 @@ def is_confirmed(
 
 
 def confirm(*, yes: bool, show_change: Callable[[], None] | None = None) -> None:
-    """Ask the user to confirm a signature, and raise ``dialogue.declined`` if they cancel.
+    """Ask the user to confirm a signature, and raise ``prompt.declined`` if they cancel.
 
     Args:
         yes: Whether ``--yes`` was given, which skips the prompt.
@@ -78,7 +78,7 @@ def confirm(*, yes: bool, show_change: Callable[[], None] | None = None) -> None
 def declined() -> UserFacingError:
     """Return the error that ends a command when the user cancels at a prompt."""
     return UserFacingError(
-        "dialogue.declined", "Canceled. Nothing was signed", "To sign, run the command again."
+        "prompt.declined", "Canceled. Nothing was signed", "To sign, run the command again."
     )
 
 

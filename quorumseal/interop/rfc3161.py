@@ -76,7 +76,7 @@ def load_root(path: str) -> x509.Certificate:
     except Exception:  # The libraries raise many different exception types.
         reason = f"{shell_quote(path)} does not contain exactly one root certificate in PEM format"
         next_step = "Get the self-signed root certificate from the timestamp authority."
-        raise UserFacingError("usage.certificate", reason, next_step) from None
+        raise UserFacingError("usage.file", reason, next_step, cause="certificate") from None
     return root
 
 
@@ -124,14 +124,14 @@ def open_timestamp_response(
         raise _timestamp_error("malformed") from None
 
 
-def _timestamp_error(code: str) -> UserFacingError:
+def _timestamp_error(cause: str) -> UserFacingError:
     next_step = "Check that you are using the root certificate of the organization's timestamp authority."
-    return UserFacingError(f"timestamp.{code}", _REASONS[code], next_step)
+    return UserFacingError("timestamp.invalid", _REASONS[cause], next_step, cause=cause)
 
 
-def _require(condition: bool, code: str) -> None:
+def _require(condition: bool, cause: str) -> None:
     if not condition:
-        raise _timestamp_error(code)
+        raise _timestamp_error(cause)
 
 
 def _normalize_response(response_der: bytes) -> tuple[bytes, list[der.DerElement]]:

@@ -79,7 +79,7 @@ class KmsKey:
             return signature
         reason = f"The signature from {shell_quote(self._uri)} does not match {shell_quote(self._file)}"
         next_step = "Check the key's name and version. If they are correct, find out who replaced the key."
-        raise UserFacingError("key.replaced", reason, next_step)
+        raise UserFacingError("key.kms", reason, next_step, cause="replaced")
 
     def _request_signature(self, message: bytes) -> bytes:
         """Send a message to the child process, starting the process if necessary, and return its response."""
@@ -113,7 +113,7 @@ class KmsKey:
             return UserFacingError("usage.install", reason, "To install it, run:", command=command)
         matches = (message for pattern, *message in _FAILURES if re.search(pattern, error))
         problem, next_step = next(matches, (f"did not sign: {visible(error)}", _DIAGNOSE))
-        return UserFacingError("key.service", f"The key management service for {key} {problem}", next_step)
+        return UserFacingError("key.kms", f"The key management service for {key} {problem}", next_step)
 
 
 def read_kms_public_key(source: str) -> PublicKey:

@@ -183,7 +183,7 @@ class Repository:
         response = self._call("GET", f"blobs/{digest}", max_bytes=size, write=copy)
         self._check_status(response, _OK)
         if f"sha256:{hashed.hexdigest()}" != digest or written != size:
-            raise ImageError("image.other_bytes", f"{self} sent content that does not match {digest}")
+            raise ImageError("image.mismatch", f"{self} sent content that does not match {digest}")
 
     def has_blob(self, digest: str) -> bool:
         return self._call("HEAD", f"blobs/{digest}").status == _OK
@@ -210,7 +210,7 @@ class Repository:
         response = self._call("DELETE", f"manifests/{digest}")
         if self.find_manifest(digest) is not None:
             raise ImageError(
-                "image.kept",
+                "image.not_deleted",
                 f"{self} did not delete {digest} (HTTP status {response.status})",
                 "Enable deletion in the registry, or delete the manifest with the registry's own tools.",
             )
@@ -395,7 +395,7 @@ class Repository:
 
     def _check_digest(self, data: bytes, wanted: str) -> None:
         if wanted.startswith("sha256:") and digest_of(data) != wanted:
-            raise ImageError("image.other_bytes", f"{self} sent content that does not match {wanted}")
+            raise ImageError("image.mismatch", f"{self} sent content that does not match {wanted}")
 
 
 def is_own_address(address: str) -> bool:

@@ -341,7 +341,7 @@ def _choose(
         *candidates.values()
     ]
     if len(picked) > 1 and (is_named or lacks_keys):
-        raise PolicyError("enrollment.several", "several_enrollments", name=name, keys=[*candidates])
+        raise PolicyError("enrollment.unconfirmed", "several_enrollments", name=name, keys=[*candidates])
     return picked[0] if len(picked) == 1 else None
 
 
@@ -359,12 +359,12 @@ def _check_enrollment_confirmed(
     known = {key for key in enrollment.keys if fingerprint(key) in options.confirmed}
     known |= {*current} & {enrollment.voucher, enrollment.key}
     if not known:
-        raise PolicyError("enrollment.uncompared", "enrollment_unconfirmed", name=enrollment.name)
+        raise PolicyError("enrollment.unconfirmed", "enrollment_unconfirmed", name=enrollment.name)
     if agent is not None and agent == enrollment.agent_key:
         known.add(agent)
     involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *current, *filter(None, [agent])))
     if enrollment.agent_key and involves_hybrid and not any(key.is_hybrid for key in known):
-        raise PolicyError("enrollment.uncompared", "enrollment_only_classical", name=enrollment.name)
+        raise PolicyError("enrollment.unconfirmed", "enrollment_only_classical", name=enrollment.name)
 
 
 def _with_enrolled(current: tuple[Key, ...], enrollment: Enrollment, *, has_lost: bool) -> tuple[Key, ...]:

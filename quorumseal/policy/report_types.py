@@ -59,7 +59,7 @@ def change(kind: str, about: str, /, *, weakens: bool = False, **facts: PolicyFa
 
 def invalid(kind: str, /, **facts: PolicyFact) -> PolicyError:
     """Return the error for a mistake in ``policy.toml`` or in the options of ``policy edit``."""
-    return PolicyError("policy.mistake", kind, **facts)
+    return PolicyError("policy.incorrect", kind, **facts)
 
 
 def unworkable(kind: str, /, **facts: PolicyFact) -> PolicyError:

@@ -55,7 +55,7 @@ def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[Publi
         next_step = (
             "The key may have changed since the release. Specify the newest status.json with --status."
         )
-        raise UserFacingError("copies.signature", reason, next_step)
+        raise UserFacingError("platform_signed.invalid", reason, next_step, cause="signature")
     subjects = FieldReader(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
     shipped = tuple(map(Subject.read, subjects))
     statement = read_payload_about(envelope.payload, {DerivationStatement: shipped})
@@ -65,5 +65,7 @@ def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[Publi
     is_complete = {subject.name for subject in statement.approved} <= shipped_names
     if not is_same_release or not is_complete or request.action is not Action.RELEASE:
         reason = "the platform-signed files do not cover this whole release, or it is a break-glass release"
-        raise UserFacingError("copies.other", reason, "Download all files of the release again.")
+        raise UserFacingError(
+            "platform_signed.invalid", reason, "Download all files of the release again.", cause="files"
+        )
     return key, shipped

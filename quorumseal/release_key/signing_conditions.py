@@ -48,11 +48,13 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
         shown = read_fingerprint(key.fingerprint)
         reason = f"The policy does not assign the key {shown} to {request.product} alone"
         next_step = "Each product needs its own release key. To see the keys in the policy, run:"
-        raise UserFacingError("release_key.product", reason, next_step, command="quorumseal policy show")
+        raise UserFacingError(
+            "release_key.not_allowed", reason, next_step, cause="product", command="quorumseal policy show"
+        )
     if request.action is not Action.RELEASE:
         reason = f"{release} is not fully approved, and a release key's signature never expires"
         next_step = "Request the regular approvals for the release first."
-        raise UserFacingError("release_key.provisional", reason, next_step)
+        raise UserFacingError("release_key.not_allowed", reason, next_step, cause="provisional")
     try:
         for notes in (settings_of(newest), settings_of(ceremony.policy), request_notes(request)):
             require_readable(notes)
@@ -62,7 +64,7 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
         raise UserFacingError(error.code, reason, next_step) from None
     if is_demo(newest):
         reason = "A release key does not sign demo releases"
-        raise UserFacingError("release_key.demo", reason, "Create a real organization.")
+        raise UserFacingError("release_key.not_allowed", reason, "Create a real organization.", cause="demo")
     if not count(ceremony, newest).is_approved:
         reason = f"The approvers of {release} do not form a quorum under the active policy"
         raise UserFacingError(OUTDATED, reason, "Release the same files again as a new version.")

@@ -122,12 +122,12 @@ def invalid_response_error() -> UserFacingError:
     """Return the error for a response that is malformed, too large, or has invalid signatures."""
     reason = "The signing host's response does not contain the release key's signatures for this release"
     next_step = "Install the same version of Quorumseal on the coordinator and on the signing host."
-    return UserFacingError("release_key.answer", reason, next_step)
+    return UserFacingError("release_key.host", reason, next_step, cause="response")
 
 
 def _failure(what: str) -> UserFacingError:
     return UserFacingError(
-        "release_key.machine", f"The release key's signing command {what}", _TEST_THE_COMMAND
+        "release_key.host", f"The release key's signing command {what}", _TEST_THE_COMMAND, cause="command"
     )
 
 

@@ -139,4 +139,4 @@ class HoldersMissingError(UserFacingError):
         is_undecided = HolderFailure.UNDECIDED in self.by_fault
         command = "quorumseal release-key reshare" if is_undecided else "quorumseal agent run"
         next_step = "Ask the key share holders to run:"
-        super().__init__("add_on.holders", reason, next_step, command=command, facts=self.by_fault)
+        super().__init__("service.holders", reason, next_step, command=command, facts=self.by_fault)

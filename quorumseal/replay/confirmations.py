@@ -73,8 +73,8 @@ def add_confirmation(
             confirm. The second rule limits the log to one confirmation per publisher and event.
     """
     remaining = tuple(other for other in pending if other.publisher != confirmation.signer)
-    require(remaining != pending, "confirmation.needless", signer=confirmation.signer)
+    require(remaining != pending, "confirmation.stale", cause="not_due", signer=confirmation.signer)
     is_matching = (confirmation.policy, confirmation.head) == (log.policy.digest, log.head)
     is_prefix = bool(history.find(index_keys.confirmable(confirmation.tree)))
-    require(is_matching and is_prefix, "confirmation.mismatch")
+    require(is_matching and is_prefix, "confirmation.stale", cause="mismatch")
     return remaining

@@ -8,7 +8,7 @@ coordinator logs it.
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.errors import QuorumsealError, require
+from quorumseal.errors import require
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.receipts import check_deliverable_by, check_delivery_declaration
@@ -53,27 +53,38 @@ def check_declaration(
 
 
 def check_open(ceremony: CeremonyState) -> None:
-    """Raise an error if the ceremony has ended. The error code says how it ended."""
-    if ceremony.ending is not None:
-        code = "vetoed" if ceremony.ending is EndReason.REJECTED else ceremony.ending
-        raise QuorumsealError(f"ceremony.{code}", release=ceremony.release)
+    """Raise an error if the ceremony has ended. The error's code or cause says how it ended."""
+    ending, release = ceremony.ending, ceremony.release
+    require(ending is not EndReason.REJECTED, "ceremony.vetoed", release=release)
+    require(ending is not EndReason.CANCELED, "ceremony.cancelled", release=release)
+    require(ending is not EndReason.EXPIRED, "ceremony.expired", release=release)
+    require(ending is not EndReason.NO_ROOM, "status.full", cause="ceremony", release=release)
+    require(ending is None, "ceremony.ended", cause=str(ending), release=release)
 
 
 def _check_extension(
     extension: Extension, ceremony: CeremonyState, settings: PolicySettings | Unreadable
 ) -> None:
     request, release = ceremony.request, ceremony.release
-    require(extension.signer in request.requesters, "extension.not_allowed", release=release)
+    require(
+        extension.signer in request.requesters, "statement.not_allowed", cause="extension", release=release
+    )
     # A replica that cannot read the limit follows the extensions that a newer coordinator has logged.
     # Otherwise it would show an open request as expired. ``check_readable`` refuses new extensions.
     if isinstance(settings, PolicySettings):
         limit = settings.max_extensions
         require(
-            len(ceremony.declarations(Extension)) < limit, "extension.too_many", release=release, limit=limit
+            len(ceremony.declarations(Extension)) < limit,
+            "statement.quota",
+            cause="extensions",
+            release=release,
+            limit=limit,
         )
     earliest, latest = ceremony.deadline, request.expires
     is_in_range = earliest < extension.deadline <= latest
-    require(is_in_range, "extension.deadline", release=release, earliest=earliest, latest=latest)
+    require(
+        is_in_range, "request.deadline", cause="extension", release=release, earliest=earliest, latest=latest
+    )
     check_deliverable_by(extension.deadline, request, settings)
 
 
@@ -81,16 +92,32 @@ def _check_reminder(reminder: RequestDeclaration, ceremony: CeremonyState, at: d
     earlier = [logged for logged in ceremony.declared if isinstance(logged.declaration, Reminder)]
     own_count = sum(declaration.declaration.signer == reminder.signer for declaration in earlier)
     require(
-        own_count < MAX_REMINDERS_PER_SIGNER, "reminder.too_many", release=ceremony.release, limit=own_count
+        own_count < MAX_REMINDERS_PER_SIGNER,
+        "statement.quota",
+        cause="reminders",
+        release=ceremony.release,
+        limit=own_count,
     )
     allowed_at = earlier[-1].at + MIN_TIME_BETWEEN_REMINDERS if earlier else at
-    require(allowed_at <= at, "reminder.too_soon", release=ceremony.release, earliest=allowed_at)
+    require(
+        allowed_at <= at,
+        "statement.quota",
+        cause="reminder_interval",
+        release=ceremony.release,
+        earliest=allowed_at,
+    )
 
 
 def _check_report(report: Report, ceremony: CeremonyState, policy: Policy) -> None:
     release = ceremony.release
     is_break_glass = ceremony.request.action is Action.BREAK_GLASS
-    require(ceremony.is_committed and is_break_glass, "report.needless", release=release)
-    require(report.signer in policy.persons, "report.not_allowed", release=release)
+    require(ceremony.is_committed and is_break_glass, "request.mismatch", cause="report", release=release)
+    require(report.signer in policy.persons, "statement.not_allowed", cause="report", release=release)
     own_count = sum(declaration.signer == report.signer for declaration in ceremony.declarations(Report))
-    require(own_count < MAX_REPORTS_PER_SIGNER, "report.too_many", release=release, limit=own_count)
+    require(
+        own_count < MAX_REPORTS_PER_SIGNER,
+        "statement.quota",
+        cause="reports",
+        release=release,
+        limit=own_count,
+    )

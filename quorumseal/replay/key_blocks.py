@@ -94,7 +94,12 @@ def add_block(
     owner = block.owner
     require(block.policy == policy.digest, "statement.policy")
     require(bool(block.keys) and block.keys <= keys_of(owner, policy, root), "block.keys", owner=owner)
-    require(block.signer == owner or block.signer in policy.persons, "block.not_allowed", owner=owner)
+    require(
+        block.signer == owner or block.signer in policy.persons,
+        "statement.not_allowed",
+        cause="block",
+        owner=owner,
+    )
     votes = active_votes(votes, blocked, at=at)
     already_voted = {key_id for vote in votes if vote.key == key.id for key_id in vote.keys}
     require(not block.keys <= already_voted, "block.repeated", owner=owner)

@@ -383,7 +383,7 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
     )
     end = state.first + cosignature.checkpoint.size
     trees = history.find(index_keys.tree(cosignature.checkpoint.root))
-    require(any(stored.position == end - 1 for stored in trees), "cosignature.needless")
+    require(any(stored.position == end - 1 for stored in trees), "cosignature.not_needed")
 
     covered = (commit for commit in tracker.commits if commit.position < end)
     signed_at, witness = max(cosignature.at, entry.at), cosignature.witness
@@ -398,7 +398,7 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
                 witness=cosignature.witness, status=status.position, note=state.size - 1
             )
             tracker = tracker.with_status_seen(cosigned_status, state.policy.log.threshold)
-    require(tracker != state.cosignatures, "cosignature.needless")
+    require(tracker != state.cosignatures, "cosignature.not_needed")
     labels = (index_keys.COSIGNATURES, *map(index_keys.ceremony, sorted(commits)))
     return StagedEntry(state=replace(state, cosignatures=tracker), entry=entry, labels=labels)
 

@@ -43,7 +43,13 @@ def check_deliverable_by(deadline: datetime, request: Request, settings: PolicyS
     """Refuse a deadline at which a release could still be approved, but could no longer be delivered."""
     if request.action.releases and published_targets(settings, request.product):
         latest = request.signed_at + MAX_REQUEST_AGE
-        require(deadline <= latest, "delivery.deadline", release=release_name(request), latest=latest)
+        require(
+            deadline <= latest,
+            "request.deadline",
+            cause="delivery",
+            release=release_name(request),
+            latest=latest,
+        )
 
 
 def check_delivery_declaration(
@@ -56,9 +62,14 @@ def check_delivery_declaration(
 ) -> None:
     """Check that a receipt or go-ahead is allowed for a ceremony under the active policy."""
     request, release, signer = ceremony.request, ceremony.release, declaration.signer
-    require(ceremony.is_committed and request.action.releases, "delivery.unapproved", release=release)
+    require(
+        ceremony.is_committed and request.action.releases,
+        "delivery.not_possible",
+        cause="unapproved",
+        release=release,
+    )
     targets = published_targets(settings, request.product)
-    require(bool(targets), "delivery.no_publisher", product=request.product)
+    require(bool(targets), "delivery.not_possible", cause="no_publisher", product=request.product)
     if isinstance(declaration, Receipt):
         is_own = any((target.name, target.publisher) == (declaration.target, signer) for target in targets)
         require(is_own, "receipt.not_allowed")
@@ -68,7 +79,17 @@ def check_delivery_declaration(
         require(used + reserved < MAX_RECEIPTS, "receipt.too_many", release=release)
     else:
         require(declaration.policy == policy.digest, "statement.policy")
-        require(signer in people_who_may_publish(request, policy), "publish.not_allowed", release=release)
-        require(at <= request.signed_at + MAX_REQUEST_AGE, "publish.too_old", release=release)
+        require(
+            signer in people_who_may_publish(request, policy),
+            "statement.not_allowed",
+            cause="publish",
+            release=release,
+        )
+        require(
+            at <= request.signed_at + MAX_REQUEST_AGE,
+            "delivery.not_possible",
+            cause="too_old",
+            release=release,
+        )
         used = sum(go_ahead.signer == signer for go_ahead in ceremony.declarations(GoAhead))
-        require(used < MAX_GO_AHEADS_PER_SIGNER, "publish.too_many", release=release)
+        require(used < MAX_GO_AHEADS_PER_SIGNER, "statement.quota", cause="publish", release=release)

@@ -48,7 +48,7 @@ def upload_artifact(
                 stored := client.put_artifact(request, sha256, offset, ArtifactChunk(size=size, data=data))
             ) != size:
                 setbacks += not data or stored != offset + len(data)
-                require(stored < size and setbacks <= _MAX_SETBACKS + 1, "coordinator.answer")
+                require(stored < size and setbacks <= _MAX_SETBACKS + 1, "coordinator.response")
                 progress(offset := file.seek(stored), size)
                 data = file.read(min(CHUNK_BYTES, size - offset))
         finally:
@@ -86,8 +86,8 @@ def download_artifact(
 
     Raises:
         QuorumsealError: ``storage.missing`` if the coordinator does not have the file, ``storage.damaged`` if
-            it sent other bytes, ``storage.no_space`` if the file cannot be saved, ``storage.cache_full`` if
-            the file is larger than ``room`` bytes, or a connection error.
+            it sent other bytes, ``storage.local_space`` if the file cannot be saved, ``storage.local_space``
+            if the file is larger than ``room`` bytes, or a connection error.
     """
     try:
         with Path(path).open("a+b") as file:
@@ -98,7 +98,7 @@ def download_artifact(
             ):
                 raise QuorumsealError("storage.damaged")
     except OSError:
-        raise QuorumsealError("storage.no_space") from None
+        raise QuorumsealError("storage.local_space", cause="disk") from None
     finally:
         progress(0, 0)
 
@@ -112,15 +112,17 @@ def _append_rest(client: Transport, sha256: bytes, file: BinaryIO, progress: Pro
         following = None
         while digest.digest() != sha256:
             chunk = following.result() if following else client.get_artifact(sha256, done)
-            require(chunk.size <= MAX_FILE_BYTES, "coordinator.answer")
-            require(chunk.size <= room, "storage.cache_full")
+            require(chunk.size <= MAX_FILE_BYTES, "coordinator.response")
+            require(chunk.size <= room, "storage.local_space", cause="cache")
             require(
-                shutil.disk_usage(file.name).free - (chunk.size - done) >= MIN_FREE_BYTES, "storage.no_space"
+                shutil.disk_usage(file.name).free - (chunk.size - done) >= MIN_FREE_BYTES,
+                "storage.local_space",
+                cause="disk",
             )
             if done >= chunk.size:
                 file.truncate(0)
                 return False
-            require(len(chunk.data) == min(CHUNK_BYTES, chunk.size - done), "coordinator.answer")
+            require(len(chunk.data) == min(CHUNK_BYTES, chunk.size - done), "coordinator.response")
             done += len(chunk.data)
             # The next chunk arrives while this one is written and hashed.
             following = network.submit(client.get_artifact, sha256, done) if done < chunk.size else None

@@ -37,30 +37,31 @@ RETRYABLE_CODES: Final = frozenset(
 )
 """The codes of temporary errors. A retry, or another of the coordinator's addresses, may succeed."""
 
-HALTED_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
+HALTED_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rolled_back"})
 """Codes which mean that the coordinator did not process the request, and cannot until someone intervenes."""
 
-_REASON: Final = re.compile(r"(ADD_ON|BREAK_GLASS|[A-Z]{1,24})_([A-Z_]{1,32})")
+_REASON: Final = re.compile(r"(BREAK_GLASS|[A-Z]{1,24})_([A-Z_]{1,32})")
 """Matches the two parts of an error code in the spelling of ``ErrorInfo``, such as ``REQUEST_EXPIRED``."""
 _NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,14}")
 _FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
 """Matches a name, version, or digest. Spaces are excluded, so a fact cannot be a sentence or a command."""
 _FAMILIES: Final = re.compile(
-    r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrollment|extension|hold"
-    r"|invitation|job|limit|message|proposal|reminder|report|request|statement|storage"
+    r"attachment|block|break_glass|caller|ceremony|cosignature|decision|enrollment|invitation"
+    r"|job|limit|message|proposal|request|service|statement|storage"
 )
 _CODES: Final = frozenset(
     {
         "bundle.missing",
-        "coordinator.defect",
-        "coordinator.not_founded",
+        "coordinator.internal_error",
+        "coordinator.not_set_up",
         "key.blocked",
         "key.taken",
         "key.unlisted",
         "policy.expired",
         "policy.unreadable",
         "release.unknown",
+        "status.full",
         "status.missing",
         "status.too_large",
     }

@@ -79,10 +79,10 @@ class GrpcTransport:
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
         with _parsing_response():
             frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
-            require(all(len(node_hash) == HASH_SIZE for node_hash in frontier), "coordinator.answer")
+            require(all(len(node_hash) == HASH_SIZE for node_hash in frontier), "coordinator.response")
             require(
                 page.start_index <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES,
-                "coordinator.answer",
+                "coordinator.response",
             )
             return LogPage(
                 origin=check_log_origin(page.origin) if page.origin else "",
@@ -116,7 +116,7 @@ class GrpcTransport:
                 sent = [Attachment(data=data) for data in at_most(len(batch), answer.attachments)]
                 deferred = set(at_most(len(batch), answer.deferred_digests)).intersection(batch)
             found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
-            require(not allow_large or len(deferred) < len(batch), "coordinator.answer")
+            require(not allow_large or len(deferred) < len(batch), "coordinator.response")
             remaining, allow_large = [*sorted(deferred), *remaining], bool(deferred)
         return found
 
@@ -144,7 +144,7 @@ class GrpcTransport:
     def get_published(self, request: str | None) -> PublishedRelease:
         answer = self._call(wire.GetBundleRequest(request_digest=request or ""), wire.GetBundleResponse)
         with _parsing_response():
-            require("/" not in answer.bundle_name, "coordinator.answer")
+            require("/" not in answer.bundle_name, "coordinator.response")
             return PublishedRelease(
                 bundle_name=check_artifact_name(answer.bundle_name) if answer.bundle_name else "",
                 bundle=answer.bundle,
@@ -258,7 +258,7 @@ def start_for_job(
     channels = ChannelPool(address, certificate, "", header, RETRY_SECONDS, CoordinatorTimeBudget())
     with closing(GrpcTransport(channels)) as connection:
         answer = connection._call(request, wire.RequestReleaseForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001
-        require(answer.upload_token.isascii() and answer.upload_token.isprintable(), "coordinator.answer")
+        require(answer.upload_token.isascii() and answer.upload_token.isprintable(), "coordinator.response")
         if answer.upload_token and files:
             upload_release(
                 GrpcTransport(channels.for_transfers(answer.upload_token)), answer.request_digest, files
@@ -306,8 +306,8 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
 
 @contextmanager
 def _parsing_response() -> Iterator[None]:
-    """Report a malformed response as ``coordinator.answer``, without quoting any of its untrusted content."""
+    """Report a malformed response as ``coordinator.response``, without quoting its untrusted content."""
     try:
         yield
     except (DecodeError, FormatError):
-        raise QuorumsealError("coordinator.answer") from None
+        raise QuorumsealError("coordinator.response") from None

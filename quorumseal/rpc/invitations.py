@@ -75,7 +75,7 @@ def read_addresses(text: str) -> tuple[str, ...]:
     """Split and validate a list of addresses such as ``one.acme.example:7443,two.acme.example:7443``."""
     addresses = tuple(address.strip() for address in text.split(","))
     if len(addresses) > MAX_ADDRESSES or not all(map(_is_address, addresses)):
-        raise QuorumsealError("address.malformed", address=text)
+        raise QuorumsealError("settings.unusable", cause="address", address=text)
     return addresses
 
 
@@ -85,7 +85,7 @@ def certificate_fingerprint(certificate_pem: bytes) -> bytes:
     try:
         _, certificate = read_pem(first + end + b"\n", "CERTIFICATE")
     except ValueError:
-        raise QuorumsealError("certificate.malformed") from None
+        raise QuorumsealError("settings.unusable", cause="certificate") from None
     return sha256(certificate).digest()[:FINGERPRINT_BYTES]
 
 

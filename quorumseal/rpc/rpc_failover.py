@@ -200,7 +200,7 @@ def _open_channel(address: str, certificate_pem: bytes | None) -> grpc.Channel:
         options.append(("grpc.ssl_target_name_override", SERVER_NAME))
     roots = _system_authorities() if certificate_pem is None else certificate_pem
     if roots == b"":  # Given an empty value, gRPC would silently trust its built-in authorities.
-        raise QuorumsealError("certificate.malformed")
+        raise QuorumsealError("settings.unusable", cause="certificate")
     return grpc.secure_channel(f"dns:///{address}", grpc.ssl_channel_credentials(roots), options)
 
 

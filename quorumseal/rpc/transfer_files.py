@@ -108,7 +108,7 @@ def read_transfer_file(path: str) -> Iterator[Item]:
         if file.readline(len(FIRST_LINE)) != FIRST_LINE:
             reason = f"{shell_quote(path)} is not a transfer file or log export that this version can read"
             next_step = 'Specify a file that was written with --out or with "quorumseal fetch --log".'
-            raise UserFacingError("transfer.unknown", reason, next_step)
+            raise UserFacingError("transfer.unreadable", reason, next_step, cause="format")
         while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
             try:
                 fields = FieldReader(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
@@ -124,7 +124,10 @@ def read_transfer_file(path: str) -> Iterator[Item]:
 def _damaged(path: str) -> UserFacingError:
     reason = f"{shell_quote(path)} is damaged or incomplete"
     return UserFacingError(
-        "transfer.damaged", reason, "Copy the file again from the computer that created it."
+        "transfer.unreadable",
+        reason,
+        "Copy the file again from the computer that created it.",
+        cause="damaged",
     )
 
 

@@ -55,9 +55,19 @@ def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -
     An attachment that the statement refers to may be missing.
     """
     sizes = {attachment.digest: len(attachment.data) for attachment in attachments}
-    require(sizes.keys() <= attachments_of(statement), "attachment.unnamed")
-    require(sum(sizes.values()) <= MAX_ATTACHED_BYTES, "attachment.too_large", limit=MAX_ATTACHED_BYTES)
+    require(sizes.keys() <= attachments_of(statement), "attachment.mismatch", cause="unlisted")
+    require(
+        sum(sizes.values()) <= MAX_ATTACHED_BYTES,
+        "statement.too_large",
+        cause="attachments",
+        limit=MAX_ATTACHED_BYTES,
+    )
     notes = require_readable(request_notes(statement)) if isinstance(statement, Request) else None
     evidence = {evidence.attachment for evidence in notes.evidence} - {notes.reason} if notes else set()
     texts = (size for digest, size in sizes.items() if digest not in evidence)
-    require(max(texts, default=0) <= MAX_TEXT_BYTES, "attachment.too_large", limit=MAX_TEXT_BYTES)
+    require(
+        max(texts, default=0) <= MAX_TEXT_BYTES,
+        "statement.too_large",
+        cause="attachments",
+        limit=MAX_TEXT_BYTES,
+    )

@@ -113,13 +113,13 @@ def working_periods(
     """Yield the start and end of each working day, in UTC, beginning with the date ``first``.
 
     Raises:
-        QuorumsealError: ``request.working_time``, if the caller iterates more than a year ahead.
+        QuorumsealError: ``request.deadline``, if the caller iterates more than a year ahead.
     """
     for offset in range(MAX_DURATION_DAYS):
         day = first + timedelta(days=offset)
         if DAYS[day.weekday()] in calendar.days and day.isoformat() not in calendar.holidays:
             yield _to_utc(day, calendar.starts, zone), _to_utc(day, calendar.ends, zone)
-    raise QuorumsealError("request.working_time")
+    raise QuorumsealError("request.deadline", cause="business_hours")
 
 
 def _to_utc(day: date, hour: str, zone: tzinfo) -> datetime:

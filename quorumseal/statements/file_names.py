@@ -49,14 +49,19 @@ def check_names(paths: Sequence[str]) -> None:
     folded = [normalize("NFC", path.casefold()) for path in paths]
     taken = {directory for path in folded for directory in accumulate(path.split("/")[:-1], "{}/{}".format)}
     for path, name in zip(paths, folded, strict=True):
-        require(name not in taken, "request.name_twice", name=path)
+        require(name not in taken, "request.file_name", cause="duplicate", name=path)
         taken.add(name)
 
 
 def _check_part(part: str, path: str) -> None:
     for character in part:
         if character in _FORBIDDEN or is_invisible(character):
-            raise QuorumsealError("request.name_character", name=path, character=character)
-    require(not _MISLEADING.search(part), "request.name_ends", name=path)
+            raise QuorumsealError("request.file_name", cause="character", name=path, character=character)
+    require(not _MISLEADING.search(part), "request.file_name", cause="ends", name=path)
     is_portable = len(part.encode()) <= MAX_FILE_NAME_BYTES and normalize("NFC", part) == part
-    require(is_portable and not _WINDOWS_DEVICE.fullmatch(part.lower()), "request.name_portable", name=path)
+    require(
+        is_portable and not _WINDOWS_DEVICE.fullmatch(part.lower()),
+        "request.file_name",
+        cause="not_portable",
+        name=path,
+    )

@@ -69,4 +69,4 @@ def _load_zone(name: str) -> tzinfo:
     except (LookupError, ValueError, OSError):
         reason = f"The policy's time zone, {name}, is not in this computer's time zone database"
         next_step = "Install tzdata, or specify a deadline in calendar time, such as --deadline 3d."
-        raise UserFacingError("usage.zone", reason, next_step) from None
+        raise UserFacingError("usage.install", reason, next_step, cause="zone") from None

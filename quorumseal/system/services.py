@@ -9,7 +9,7 @@ from typing import Final, Protocol, TypeVar
 
 from quorumseal.errors import UserFacingError
 
-SERVICE_FAILED: Final = "add_on.failed"
+SERVICE_FAILED: Final = "service.failed"
 
 
 class ErrorReporter(Protocol):

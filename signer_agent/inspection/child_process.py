@@ -29,7 +29,7 @@ def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: floa
     """Run a worker module with ``request`` as its standard input, and return its standard output.
 
     Raises:
-        QuorumsealError: With the code ``add_on.failed``, if the worker fails, times out, or writes more than
+        QuorumsealError: With the code ``service.failed``, if the worker fails, times out, or writes more than
             ``max_bytes``.
     """
     try:
@@ -58,6 +58,6 @@ def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: floa
             output.seek(0)
             response = output.read(max_bytes + 1)
     except (OSError, subprocess.SubprocessError):
-        raise QuorumsealError("add_on.failed") from None
-    require(len(response) <= max_bytes, "add_on.failed")
+        raise QuorumsealError("service.failed") from None
+    require(len(response) <= max_bytes, "service.failed")
     return response

@@ -57,7 +57,9 @@ def render_diff_in_worker(params: DiffParams) -> str:
         return run_worker(_WORKER, request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS).decode()
     except QuorumsealError:
         next_step = "Check that --source is a Git repository or a commit." if params.source else "Try again."
-        raise UserFacingError("review.diff", "The diff could not be generated", next_step) from None
+        raise UserFacingError(
+            "service.failed", "The diff could not be generated", next_step, cause="diff"
+        ) from None
 
 
 def show_diff(rendered: str, form: DiffFormat, stream: TextIO) -> object:

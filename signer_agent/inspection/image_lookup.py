@@ -19,7 +19,7 @@ from signer_agent.inspection.child_process import run_worker
 MAX_DESCRIPTION_SECONDS: Final = 20.0
 """The time limit for looking up all the images together. It is short because a user is waiting."""
 UNAVAILABLE_CODES: Final = frozenset(
-    {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "add_on.failed"}
+    {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "service.failed"}
 )
 _WORKER: Final = "signer_agent.inspection.image_lookup_worker"
 
@@ -91,5 +91,5 @@ def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
             return found
     reason = "The process that looks up images failed or timed out"
     next_step = "Try again. If the problem persists, reinstall Quorumseal."
-    failure = ImageLookupFailure(code="add_on.failed", reason=reason, next_step=next_step)
+    failure = ImageLookupFailure(code="service.failed", reason=reason, next_step=next_step)
     return (ImageDescription(failure=failure),) * len(queries)

@@ -51,7 +51,7 @@ def run_sandboxed(
         return call_in_sandbox(work, memory_bytes, cpu_seconds, until, reads, MAX_ANSWER_BYTES)
     except OSError as error:
         reason = f"Cannot start a restricted process to read the files: {error.strerror}"
-        raise UserFacingError("add_on.failed", reason, "Try again, or use another computer.") from None
+        raise UserFacingError("service.failed", reason, "Try again, or use another computer.") from None
 
 
 def list_sandbox_findings() -> list[Finding]:

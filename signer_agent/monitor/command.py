@@ -246,7 +246,7 @@ def _accept(
             raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
         if not (yes or is_confirmed(f"write {file}")):
             advice = "To write the file, run the command again."
-            raise UserFacingError("dialogue.declined", "Canceled. Nothing was written", advice)
+            raise UserFacingError("prompt.declined", "Canceled. Nothing was written", advice)
         replace_file(path, write_shipped(shipped))
         screen.command(*next_step)
     return ExitCode.CANNOT_TELL if unknown else ExitCode.DONE

@@ -96,7 +96,9 @@ class Watcher:
                 fetch(self._settings.heartbeat, max_bytes=1 << 16, seconds=10)
             except HttpRequestError as error:
                 reason = f"the heartbeat failed: {error}"
-                raise UserFacingError("monitor.heartbeat", reason, "Check its URL.") from None
+                raise UserFacingError(
+                    "notification.undelivered", reason, "Check its URL.", cause="heartbeat"
+                ) from None
 
     def _announce(self, name: str, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
         """Announce findings of one severity. Those that affect the exit code are repeated every hour."""

@@ -104,10 +104,14 @@ def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[st
     former = owners_in(() if name in known else policies_changing(agent.history, name))
     if name not in known and all(owner != name for owner, _ in former.values()):
         reason = f"No policy has ever listed a signer named {shell_quote(name)}"
-        raise UserFacingError("key.unknown", reason, "To list the signers and keys, run:", command=command)
+        raise UserFacingError(
+            "key.unlisted", reason, "To list the signers and keys, run:", cause="argument", command=command
+        )
     if unknown := set(selected) - listed.keys():
         reason = f"The policy does not list the key {shell_quote(min(unknown))} for {name}"
-        raise UserFacingError("key.unknown", reason, "To list their keys, run:", command=command)
+        raise UserFacingError(
+            "key.unlisted", reason, "To list their keys, run:", cause="argument", command=command
+        )
     return [key for key_fingerprint, key in listed.items() if key_fingerprint in selected or not selected]
 
 

@@ -190,7 +190,9 @@ def draft_checked(
     if config.organization != (joined := context.state.root.organization):
         reason = f"The policy file is for {config.organization}, but you are a member of {joined}"
         command = agent.home.command("policy show --toml")
-        raise UserFacingError("policy.mistake", reason, "To print your current policy, run:", command=command)
+        raise UserFacingError(
+            "policy.incorrect", reason, "To print your current policy, run:", command=command
+        )
     enrollments = proposals.open_enrollments(agent.transport.get_pending(), context.state)
     proposal = draft_change(config, options, enrollments, context, at=now())
     check_change(proposal, context, at=now())

@@ -127,7 +127,7 @@ class JoinConfirmation:
         if self._shown is not None:  # Otherwise, --yes would sign every policy that the coordinator drafts.
             reason = "The coordinator now proposes a different first policy from the one that you were shown"
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
-            raise UserFacingError("join.changed", reason, next_step)
+            raise UserFacingError("join.mismatch", reason, next_step, cause="policy")
         root = check_first_policy(proposal, settings.organization, settings.name, own_keys(agent), at=now())
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
@@ -166,7 +166,7 @@ class JoinConfirmation:
         if state.root.organization != organization:
             reason = f"This coordinator serves the log of {state.root.organization}, not of {organization}"
             next_step = "Ask the coordinator's operator for a new invitation."
-            raise UserFacingError("join.other", reason, next_step)
+            raise UserFacingError("join.mismatch", reason, next_step, cause="organization")
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
             self._confirm_existing(state)
         elif self._code is not None:
@@ -185,7 +185,10 @@ class JoinConfirmation:
         if self._shown is not None:
             reason = "The coordinator's log starts with a different policy from the one that you were shown"
             raise UserFacingError(
-                "join.changed", reason, "Do not trust this coordinator, and warn your colleagues."
+                "join.mismatch",
+                reason,
+                "Do not trust this coordinator, and warn your colleagues.",
+                cause="policy",
             )
         check_size(state.root, state.policy)
         screen, name, expiry = self._screen, self._agent.settings.name, expiry_text(state.policy.expires)
@@ -218,7 +221,7 @@ class JoinConfirmation:
             confirm(yes=self._yes)
         elif not self._yes and not is_confirmed("trust this organization"):
             reason = "Canceled. Your agent does not trust this organization yet"
-            raise UserFacingError("dialogue.declined", reason, "To finish joining, run the command again.")
+            raise UserFacingError("prompt.declined", reason, "To finish joining, run the command again.")
 
 
 def _check_may_skip_code(agent: Agent) -> None:

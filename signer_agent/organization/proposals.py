@@ -131,11 +131,13 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
     _check_offline_keys_present(agent, proposal)
     if not _own_sources(agent, root.keys):
         reason = f"This agent has no administrator's key, and a policy change requires {root_text(root)}"
-        raise UserFacingError("proposal.not_yours", reason, "Ask a policy administrator to run this command.")
+        raise UserFacingError(
+            "proposal.not_allowed", reason, "Ask a policy administrator to run this command."
+        )
     if proposal is not None and not _own_sources(agent, (proposal.root or root).keys):
         reason = "You cannot propose a change that removes all of this agent's keys from the root of trust"
         raise UserFacingError(
-            "proposal.not_yours", reason, "Ask one of the remaining administrators to propose the change."
+            "proposal.not_allowed", reason, "Ask one of the remaining administrators to propose the change."
         )
 
 
@@ -210,22 +212,24 @@ def show_and_sign(
     _check_offline_keys_present(agent, proposal)
     if not sources:
         reason = "You cannot sign this proposal, because this agent has no administrator's key"
-        raise UserFacingError("proposal.not_yours", reason, "Ask the policy administrators to sign it.")
+        raise UserFacingError("proposal.not_allowed", reason, "Ask the policy administrators to sign it.")
     if yes and (owners := owners_of_unseen_blocks(proposal.policy, context)):
         raise UserFacingError(
-            "proposal.unseen_blocks",
+            "proposal.needs_review",
             f"Nothing was signed, because --yes cannot confirm the blocks of {all_of(sorted(owners))},"
             " which your copy of the log does not have",
             "Ask your colleagues whether they have seen these blocks. If so, run this without --yes:",
+            cause="unseen_blocks",
             command=agent.home.command(f"policy sign {name_of(proposal)}"),
         )
     if yes and review.unproven:
         raise UserFacingError(
-            "proposal.unproven",
+            "proposal.needs_review",
             "Nothing was signed, because --yes cannot invalidate releases merely because there is no"
             f" evidence of their date: {names_text(review.unproven)}",
             "Ask an administrator who was online before the theft to draft the revocation. To invalidate"
             " these releases anyway, run this command again in a terminal without --yes.",
+            cause="unproven",
         )
     confirm(yes=yes)
     for source in sources:

@@ -96,7 +96,7 @@ def _issue_trust(agent: Agent, path: str, *, as_json: bool) -> None:
         sys.stdout.write(trust_text(trust))
         return
     published, status = fetch_published(agent, None)
-    require(trust.oldest_policy in status.policy.lineage, "coordinator.answer")
+    require(trust.oldest_policy in status.policy.lineage, "coordinator.response")
     files = {saved_status_path(path): published.status, path: trust_text(trust).encode()}
     for file, content in files.items():
         replace_file(file, content)

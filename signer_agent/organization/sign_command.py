@@ -137,9 +137,10 @@ def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyCont
     if agent.settings.name in sponsors or changes_only_log(proposal, context, at=now()):
         return
     raise UserFacingError(
-        "proposal.unnamed",
+        "proposal.name",
         "Nothing was signed, because --yes requires the name of another administrator's proposal",
         "Get the name from the person who proposed the change. To review the proposal without --yes, run:",
+        cause="missing",
         command=agent.home.command(f"policy sign {proposals.name_of(proposal)}"),
     )
 
@@ -188,7 +189,7 @@ def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Prop
         reason = f"Several proposals are waiting for you: {all_of(map(proposals.name_of, waiting))}"
         next_step = "Specify one of the proposals by name. To review the last one, run:"
         command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
-        raise UserFacingError("proposal.several", reason, next_step, command=command)
+        raise UserFacingError("proposal.name", reason, next_step, cause="several", command=command)
     return (waiting or sound)[-1]
 
 
@@ -197,7 +198,9 @@ def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
     if not found:
         reason = f"There is no open proposal named {shell_quote(name)}"
         command = agent.home.command("policy show")
-        raise UserFacingError("proposal.unknown", reason, "To list the open proposals, run:", command=command)
+        raise UserFacingError(
+            "proposal.name", reason, "To list the open proposals, run:", cause="unknown", command=command
+        )
     return found[0]
 
 

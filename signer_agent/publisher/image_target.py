@@ -87,7 +87,7 @@ def deliver(connect: Connect, address: str) -> None:
     for tag in (read_reference(image.address).tag, *(["latest"] if os.getenv("QUORUMSEAL_LATEST") else [])):
         repository.push_manifest(tag, manifest)
         if repository.fetch_manifest(tag).digest != image.digest:
-            raise ImageError("image.other_bytes", f"{repository} serves another image under the tag {tag}")
+            raise ImageError("image.mismatch", f"{repository} serves another image under the tag {tag}")
         sys.stdout.write(f"Delivered {repository}:{tag}@{image.digest}.\n")
 
 

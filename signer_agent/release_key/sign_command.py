@@ -56,10 +56,10 @@ _ERROR_REASONS: Final = {
     "release.held": "the release is on hold",
     "release.revoked_key": "the release depends on a revoked key",
     "release.provisional": "the release has only an emergency (break-glass) approval",
-    "sign.too_old": "the release was requested before platform signing was set up (--since)",
+    "release_key.outdated too_old": "the release was requested before platform signing was set up (--since)",
     "quorum.short": "a required approval is missing",
-    "sign.image": "an image reference contains characters that are unsafe to pass to a script",
-    "request.name_character": "a file name contains characters that could be interpreted as a command",
+    "sign.input image": "an image reference contains characters that are unsafe to pass to a script",
+    "request.file_name character": "a file name contains characters that could be interpreted as a command",
     "format.unknown": "the input must start with a bundle, followed by a status file",
 }
 
@@ -130,7 +130,7 @@ def _answer_coordinator(directory: Path, unlock: Callable[[], PrivateKey]) -> Do
     if message is None:
         reason = "The release key is ready, but standard input does not contain a request from a coordinator"
         next_step = "Add this command under [release_key] in coordinator.toml."
-        raise UserFacingError("usage.question", reason, next_step)
+        raise UserFacingError("usage.settings", reason, next_step, cause="signing_command")
     with _explaining("If the release is valid, compare the clocks of both computers, and audit the log."):
         return handle_sign_request(message, directory, key, at=datetime.now(UTC))
 
@@ -143,12 +143,14 @@ def _explaining(next_step: str) -> Iterator[None]:
     except UserFacingError:
         raise
     except QuorumsealError as error:
-        reason = f"Nothing was signed: {_ERROR_REASONS.get(error.code, 'the input failed verification')}"
+        problem = _ERROR_REASONS.get(error.code_and_cause, "the input failed verification")
         if error.code == POLICY_NOT_RECEIVED:
             next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor", and then try again.'
-        if error.code == "sign.too_old":
+        if error.code == "release_key.outdated":
             next_step = "Release the same files again as a new version."
-        raise UserFacingError(error.code, reason, next_step) from None
+        raise UserFacingError(
+            error.code, f"Nothing was signed: {problem}", next_step, cause=error.cause
+        ) from None
 
 
 def _sign_with_script(script: Path, since: datetime, directory: Path, key: PrivateKey) -> None:

@@ -43,7 +43,7 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
             _check_bundle(agent, published.bundle, ceremony, status)
     except QuorumsealError as error:
         reason = f"Nothing was written, because the coordinator's response failed verification ({error.code})"
-        code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.answer"
+        code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.response"
         raise UserFacingError(
             code, reason, "Try again. If the error persists, notify the operator."
         ) from None

@@ -47,9 +47,9 @@ _ENDED_CODES: Final = {
     EndReason.REJECTED: "ceremony.vetoed",
     EndReason.CANCELED: "ceremony.cancelled",
     EndReason.EXPIRED: "ceremony.expired",
-    EndReason.SUPERSEDED: "ceremony.superseded",
-    EndReason.VOID: "ceremony.void",
-    EndReason.NO_ROOM: "ceremony.no_room",
+    EndReason.SUPERSEDED: "ceremony.ended",
+    EndReason.VOID: "ceremony.ended",
+    EndReason.NO_ROOM: "status.full",
 }
 
 

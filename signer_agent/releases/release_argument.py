@@ -109,7 +109,9 @@ def select_by_prefix(ceremonies: Sequence[CeremonyState], prefix: str) -> Ceremo
     ]
     if len(matches) != 1:
         reason = f"{count_text(len(matches), 'request')} for this release match --request {prefix}"
-        raise UserFacingError("usage.request", reason, 'Use a full digest from "quorumseal show --explain".')
+        raise UserFacingError(
+            "usage.arguments", reason, 'Use a full digest from "quorumseal show --explain".', cause="request"
+        )
     return matches[0]
 
 
@@ -119,7 +121,10 @@ def select_only_request(ceremonies: Sequence[CeremonyState]) -> CeremonyState:
         return ceremonies[0]
     reason = f"There are {len(ceremonies)} open requests for {ReleaseId.of(ceremonies[0].request)}"
     error = UserFacingError(
-        "usage.request", reason, "Select one of the requests by adding its --request option."
+        "usage.arguments",
+        reason,
+        "Select one of the requests by adding its --request option.",
+        cause="request",
     )
     error.warnings = tuple(
         f"{request_option(request)}: {request.action}, requested by {request.signer}"

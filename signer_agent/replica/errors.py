@@ -102,16 +102,20 @@ def wrong_organization_error(organization: str) -> UserFacingError:
 
 def mismatched_replica_error(home: AgentHome) -> UserFacingError:
     """Return the error for a replica that does not match the pinned root of trust."""
-    return _unusable_replica_error(home, "home.foreign", "does not belong to the organization in trust.json")
+    return _unusable_replica_error(
+        home, "does not belong to the organization in trust.json", "other_organization"
+    )
 
 
 def corrupted_replica_error(home: AgentHome) -> UserFacingError:
     """Return the error for a corrupted replica database."""
-    return _unusable_replica_error(home, "home.damaged", "is corrupted")
+    return _unusable_replica_error(home, "is corrupted")
 
 
-def _unusable_replica_error(home: AgentHome, code: str, fault: str) -> UserFacingError:
+def _unusable_replica_error(home: AgentHome, fault: str, cause: str = "") -> UserFacingError:
     file = shell_quote(str(home.replica_file))
     next_step = "Sign any unsent statements again later. To make the next command download the log again:"
     old = shell_quote(f"{home.replica_file}.old")
-    return UserFacingError(code, f"{file} {fault}", next_step, command=f"mv {file} {old}")
+    return UserFacingError(
+        "home.damaged", f"{file} {fault}", next_step, cause=cause, command=f"mv {file} {old}"
+    )

@@ -132,7 +132,7 @@ class Outbox:
             except QuorumsealError as error:
                 if is_transient(error):
                     break
-                self._warn(f"The coordinator refused your {self.describe(item)} [{error.code}].")
+                self._warn(f"The coordinator refused your {self.describe(item)} [{error.code_and_cause}].")
         return has_sent
 
     def warn_about_unlogged(self, state: LogState) -> None:

@@ -38,5 +38,7 @@ def run(options: Options) -> int:
             command = context.command(
                 f"reject {ceremony.release} {request_option(ceremony.request)} --reason TEXT"
             )
-            raise UserFacingError("request.not_yours", reason, "To reject it instead, run:", command=command)
+            raise UserFacingError(
+                "request.not_allowed", reason, "To reject it instead, run:", cause="cancel", command=command
+            )
         return reject(context, ceremony, options.reason, yes=options.yes)

@@ -50,7 +50,7 @@ def run(options: Options) -> int:
             reason = f"The ratification is due by {time_text(until)}, when the break-glass release expires"
             next_step = "An extension cannot postpone that. To remind the approvers, run:"
             command = context.command(f"remind {options.release.argument}")
-            raise UserFacingError("extension.deadline", reason, next_step, command=command)
+            raise UserFacingError("request.deadline", reason, next_step, cause="extension", command=command)
         check_draft(context.agent, draft)
         subject, later = describe_request(ceremony.request), time_text(deadline)
         context.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony.deadline)}.")

@@ -67,7 +67,9 @@ def run(options: Options) -> int:
             reason = f"{release} cannot be delivered, because {next(causes, 'the release was revoked')}"
             command = context.command(f"show {release.argument}")
             next_step = "Nothing was signed. To see the release's status, run:"
-            raise UserFacingError("publish.stopped", reason, next_step, command=command)
+            raise UserFacingError(
+                "delivery.not_possible", reason, next_step, cause="stopped", command=command
+            )
         files = find_artifacts(request, options.files, (), progress_meter("Hashing"))
         if other := [file for file in files if not file.matches]:
             reason = f"{shell_quote(other[0].path)} differs from the file that was approved"

@@ -134,7 +134,11 @@ def select_uploads(options: ReleaseRequestOptions, files: LocalArtifacts) -> dic
     otherwise disclose embargoed files that were first requested with ``--no-upload``.
     """
     uploads = {} if options.no_upload else {file.sha256: file.path for file in files.hashed}
-    require(all(os.path.getsize(path) <= MAX_FILE_BYTES for path in uploads.values()), "storage.file_size")
+    require(
+        all(os.path.getsize(path) <= MAX_FILE_BYTES for path in uploads.values()),
+        "storage.no_room",
+        cause="file_size",
+    )
     return uploads
 
 

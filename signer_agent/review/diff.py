@@ -36,7 +36,7 @@ def show_release_diff(
             )
         except OSError:
             raise UserFacingError(
-                "review.diff", COPY_FAILED, "Check the free disk space, and try again."
+                "service.failed", COPY_FAILED, "Check the free disk space, and try again.", cause="diff"
             ) from None
         drawn = render_diff_in_worker(
             DiffParams(sample=inputs, form=form, width=style.width, color=style.color, source=source)

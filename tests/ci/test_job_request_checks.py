@@ -135,7 +135,7 @@ def test_neither_the_tag_pusher_nor_the_jobs_machine_signer_can_approve(
     people: CliOrg, issuer: FakeOidcIssuer, who: str
 ) -> None:
     log_job_request(people, issuer)
-    assert people.refused(who, "approve widget@1.0 --yes").code == "decision.requester"
+    assert people.refused(who, "approve widget@1.0 --yes").code_and_cause == "decision.not_allowed requester"
 
 
 @pytest.mark.parametrize(

@@ -145,7 +145,10 @@ def test_an_expired_untrusted_or_mismatched_token_opens_no_request(
 
 def test_evidence_with_the_file_name_of_the_job_token_is_refused(endpoint: JobEndpoint) -> None:
     token = endpoint.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
-    assert error_of(endpoint.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
+    assert (
+        error_of(endpoint.send, token, evidence={"job.jwt": b"x"}).code_and_cause
+        == "request.file_name duplicate"
+    )
 
 
 def test_only_job_tokens_authorize_the_job_rpc_and_they_authorize_no_other_rpc(endpoint: JobEndpoint) -> None:
@@ -195,7 +198,7 @@ def test_job_requests_are_refused_unless_the_coordinator_has_the_listed_machine_
     endpoint: JobEndpoint,
 ) -> None:
     for admit, code in (
-        (None, "job.closed"),
+        (None, "job.disabled"),
         (oidc_admission.OidcAdmission(endpoint.host, secret("x")).admit, "statement.signature"),
     ):
         endpoint.org.job_admission = admit

@@ -26,7 +26,7 @@ def test_an_empty_answer_no_or_end_of_input_cancels_the_prompt(
     type_at_terminal(monkeypatch, typed)
     with pytest.raises(UserFacingError) as raised:
         prompts.confirm(yes=False)
-    assert raised.value.code == "dialogue.declined"
+    assert raised.value.code == "prompt.declined"
 
 
 @pytest.mark.parametrize("unclear", ["y", "ok", "yes please", "d"])

@@ -34,8 +34,8 @@ WARNINGS = {
 FAULTS = {
     "Down": {"quorumseal_serving": "0x30"},
     "StandbyMissing": {'up{job="quorumseal"}': "0x30"},
-    "Fault": {'quorumseal_fault{code="log.rewound"}': "1x30"},
-    "ServiceFails": {'quorumseal_fault{code="add_on.failed"}': "1x30"},
+    "Fault": {'quorumseal_fault{code="log.rolled_back"}': "1x30"},
+    "ServiceFails": {'quorumseal_fault{code="service.failed"}': "1x30"},
     "WritesWait": {"quorumseal_oldest_write_seconds": "6x30"},
     "Defect": {'quorumseal_call_seconds_count{outcome="failed"}': "0+1x30"},
     "LogShrank": {"quorumseal_log_entries": "100 90x29"},

@@ -54,10 +54,10 @@ def test_bundles_are_public_and_the_dashboard_needs_the_password(deployment: Dep
 
         origin = {"Origin": APPROVAL_PAGE}
         unknown = fetch(f"/phone/requests/{'0' * 64}/alice", headers=origin, body=b'{"token":""}')
-        assert json.loads(unknown.body) == {"code": "phone.not_asked"}
+        assert json.loads(unknown.body) == {"code": "phone.no_request"}
         assert unknown.headers["Access-Control-Allow-Origin"] == APPROVAL_PAGE
         posted = fetch("/phone/decisions", headers=origin, body=b"[" * 100)
-        assert json.loads(posted.body) == {"code": "phone.too_large"}
+        assert json.loads(posted.body) == {"code": "statement.too_large"}
 
 
 def test_a_new_trust_file_learns_of_a_revocation_by_default(deployment: Deployment) -> None:

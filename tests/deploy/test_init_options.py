@@ -100,7 +100,7 @@ def test_a_repository_on_another_host_gets_a_gitlab_job(team: ProcessOrg) -> Non
 )
 def test_invalid_options_create_nothing(team: ProcessOrg, options: str, message: str) -> None:
     refused = team.run(OPERATOR, f"{INIT} {options}", exit_code=None)
-    assert refused.code in ("usage.arguments", "policy.mistake")
+    assert refused.code in ("usage.arguments", "policy.incorrect")
     assert message in refused.text
     assert "secret" not in refused.text
     assert list(team.computer(OPERATOR).iterdir()) == []

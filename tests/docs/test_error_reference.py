@@ -15,8 +15,8 @@ from docs.tools.error_reference import collect_entries
         ("signer_agent/a.py", 'CODE = "novel.problem"', "novel.problem .* is in no section"),
         ("verifier_go/internal/a.go", 'newError("key.new")', "key.new .* has no entry"),
         ("auditor/a.js", "show('key.new')", "key.new .* has no entry"),
-        ("quorumseal/a.py", 'QuorumsealError("key." + problem)', "list the codes in _DYNAMIC_CODES"),
-        ("quorumseal/a.py", 'code = f"key.{problem}"', "list the codes in _DYNAMIC_CODES"),
+        ("quorumseal/a.py", 'QuorumsealError("key." + problem)', "Write each code as a literal string"),
+        ("quorumseal/a.py", 'code = f"key.{problem}"', "Write each code as a literal string"),
         ("quorumseal/a.py", "", "policy.expired is no longer in the source. Remove it."),
     ],
 )

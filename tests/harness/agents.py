@@ -157,7 +157,7 @@ class FakeTransport:
         self._count("enroll")
 
     def call_add_on(self, service: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
-        raise QuorumsealError("add_on.unknown")
+        raise QuorumsealError("service.unknown")
 
     def close(self) -> None:
         pass
@@ -232,5 +232,5 @@ def code_of(action: Callable[[], object]) -> str | None:
     try:
         action()
     except QuorumsealError as error:
-        return error.code
+        return error.code_and_cause
     return None

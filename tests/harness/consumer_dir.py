@@ -57,4 +57,4 @@ class ConsumerDir:
         """Run ``verify --json``, and return the exit code and the error code, if there is one."""
         ran = self.verify(f"{line} --json")
         assert ran.json["verified"] is (ran.exit == 0)
-        return ran.exit, ran.json.get("code")
+        return ran.exit, ran.code_and_cause

@@ -28,7 +28,7 @@ def refuses(code: str, match: str | None = None) -> Iterator[None]:
     """Assert that the ``with`` block raises a ``QuorumsealError`` with this code."""
     with pytest.raises(QuorumsealError, match=match) as refused:
         yield
-    assert refused.value.code == code
+    assert refused.value.code_and_cause == code
 
 
 class DatabaseOrg(InMemoryOrg):

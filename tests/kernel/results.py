@@ -29,7 +29,7 @@ def answer(step: Callable[_Arguments, object], *args: _Arguments.args, **named: 
     try:
         step(*args, **named)
     except QuorumsealError as error:
-        return error.code
+        return error.code_and_cause
     return OK
 
 

@@ -11,7 +11,7 @@ from quorumseal.errors import UserFacingError
 def code_of(action: Callable[[], object]) -> str:
     with pytest.raises(UserFacingError) as refused:
         action()
-    return refused.value.code
+    return refused.value.code_and_cause
 
 
 def fail_if_prompted() -> bytes:

@@ -38,7 +38,7 @@ def test_a_new_key_file_is_private_to_its_owner_and_readable_by_openssl(
 def test_creating_a_key_file_refuses_an_existing_file_and_an_empty_passphrase(tmp_path: Path) -> None:
     first = create_key_file(str(tmp_path / "key"), None)
     assert code_of(lambda: create_key_file(str(tmp_path / "key"), None)) == "usage.file"
-    assert code_of(lambda: create_key_file(str(tmp_path / "other"), b"")) == "usage.passphrase"
+    assert code_of(lambda: create_key_file(str(tmp_path / "other"), b"")) == "usage.arguments passphrase"
     assert [path.name for path in tmp_path.iterdir()] == ["key"]
     assert open_unencrypted_key(tmp_path / "key").public == first.public
 

@@ -30,7 +30,10 @@ def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
 
     (team.computer("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))
     assert team.run("ci", "key rotate --key hv:story-ci/2#ci-1.pem --yes", exit_code=3).code == "key.taken"
-    assert team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", exit_code=3).code == "key.replaced"
+    assert (
+        team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", exit_code=3).code_and_cause
+        == "key.kms replaced"
+    )
     team.run("ci", "key rotate --key hv:story-ci/2#ci-2.pem --yes")
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")

@@ -11,7 +11,6 @@ from quorumseal.cli.command_table import COMMANDS
 from quorumseal.cli.options import home_option
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.errors import EXPLANATIONS, explain_to_member
-from quorumseal.replay.ceremony_state import EndReason
 
 PACKAGE = Path(quorumseal.__file__).parent
 UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
@@ -24,7 +23,10 @@ def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() ->
     )
     nodes = (
         node
-        for file in (*kernel, *(PACKAGE / "rules").glob("*.py"))
+        for file in (
+            *kernel,
+            *(file for name in ("statements", "replay", "rules") for file in (PACKAGE / name).glob("*.py")),
+        )
         for node in ast.walk(ast.parse(file.read_bytes()))
     )
     calls = (
@@ -33,7 +35,6 @@ def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() ->
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("require", "QuorumsealError")
     )
     codes = {str(code.value) for call in calls if isinstance(code := call.args[-1], ast.Constant)}
-    codes |= {f"ceremony.{reason}" for reason in EndReason if reason is not EndReason.REJECTED}
     assert len(codes) > 80
     assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
 

@@ -161,11 +161,11 @@ def test_fields_that_only_go_programs_would_read_are_refused(registry: FakeRegis
 
 MANIFESTS: dict[str, tuple[str, dict[str, Any]]] = {
     "a layer that is kept elsewhere": (
-        "image.foreign_layer",
+        "image.malformed external_layer",
         {"layers": [{**LAYER, "urls": ["https://elsewhere.example/layer"]}]},
     ),
     "a layer that is called foreign": (
-        "image.foreign_layer",
+        "image.malformed external_layer",
         {"layers": [{**LAYER, "mediaType": "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"}]},
     ),
     "no layers": ("image.malformed", {"layers": None}),
@@ -233,7 +233,7 @@ def test_a_self_referencing_index_is_refused_as_a_digest_mismatch(registry: Fake
         registry.lies[f"GET /v2/widget/manifests/{wanted}"] = Reply(
             body=itself, headers={"Content-Type": INDEX}
         )
-    with refuses("image.other_bytes"):
+    with refuses("image.mismatch"):
         inspect_image(registry.repository(), "1.0")
 
 

@@ -63,9 +63,9 @@ def test_a_blob_or_manifest_that_does_not_match_its_digest_is_refused(registry: 
     digest = small_image().digest
     registry.lies[BLOB] = Reply(body=b"other bytes")
     registry.lies[f"GET /v2/widget/manifests/{digest}"] = Reply(body=b"{}", headers={"Content-Type": INDEX})
-    with refuses("image.other_bytes"):
+    with refuses("image.mismatch"):
         registry.repository().fetch_blob(digest_of(DATA))
-    with refuses("image.other_bytes"):
+    with refuses("image.mismatch"):
         registry.repository().fetch_manifest(digest)
 
 

@@ -100,8 +100,8 @@ def test_requesting_an_unknown_malformed_or_duplicate_image_is_refused(
 
 def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: FakeRegistry) -> None:
     (described,) = describe([ImageQuery(address=f"{registry.host}/widget:1.0", fetch=())])
-    assert described.trouble is not None
-    assert (described.trouble.code, registry.heard) == ("image.not_allowed", [])
+    assert described.failure is not None
+    assert (described.failure.code, registry.heard) == ("image.not_allowed", [])
 
 
 def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(
@@ -125,5 +125,5 @@ def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(
     for worker in ("no.such.module", "this"):
         monkeypatch.setattr("signer_agent.inspection.image_lookup._WORKER", worker)
         assert {
-            description.trouble and description.trouble.is_unavailable for description in describe(wanted)
+            description.failure and description.failure.is_unavailable for description in describe(wanted)
         } == {True}

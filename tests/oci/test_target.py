@@ -148,7 +148,7 @@ def test_other_bytes_from_staging_are_never_uploaded(publisher: Publisher, part:
     # The repositories of the fake registry share their blobs, so the destination has to deny having this one.
     publisher.registry.lies[f"HEAD /v2/widget/{path}"] = Reply(404)
     assert publisher.run() == 1
-    assert "image.other_bytes" in publisher.error
+    assert "image.mismatch" in publisher.error
     assert [line for line, _ in publisher.registry.heard if line.startswith(("PUT", "POST"))] == []
 
 

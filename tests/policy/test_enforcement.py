@@ -65,7 +65,10 @@ def test_an_initial_signer_refuses_a_first_policy_that_uses_a_signing_key_as_an_
     keyring = keyring_of(honest.policy)
     keyring = replace(keyring, agents={**keyring.agents, "ci": key("ci")})
     hostile = draft(policy_config_of(honest.root, honest.policy), keyring, DraftBase(), at=START)
-    assert answer(check_first_policy, hostile, "acme", "alice", ALICES_KEYS, at=START) == "proposal.agents"
+    assert (
+        answer(check_first_policy, hostile, "acme", "alice", ALICES_KEYS, at=START)
+        == "proposal.invalid agents"
+    )
 
 
 def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:

@@ -118,9 +118,9 @@ def test_a_proposal_with_unknown_history_or_unknown_settings_is_refused() -> Non
     org = org_from_file()
     honest, other = draft_edit(org), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
     hostile: list[tuple[dict[str, Any], str]] = [
-        ({"seen": other}, "proposal.seen"),
+        ({"seen": other}, "proposal.stale releases"),
         ({"history": ()}, "proposal.stale"),
-        ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
+        ({"revoked_keys": revoked_keys("old", other)}, "proposal.stale releases"),
         ({"notes": {**org.settings.to_json(), "unknown": 1}}, "proposal.unreadable"),
         ({"notes": replace(org.settings, demo=True).to_json()}, "proposal.unsafe"),
     ]

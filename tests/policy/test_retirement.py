@@ -111,7 +111,10 @@ def test_a_retired_release_can_be_approved_again_or_revoked_but_a_revocation_sta
     revocation = org.approve(org.submit_request("rita", "revoke", "3"), "alice carol", "everyone")
     assert org.ceremony_state_of(revocation).is_committed
     assert [asks(org, version=version) for version in "23"] == ["release.revoked"] * 2
-    assert asks(org, version="4", artifacts=first_request(org, "5").artifacts) == "request.other_bytes"
+    assert (
+        asks(org, version="4", artifacts=first_request(org, "5").artifacts)
+        == "request.version_used other_files"
+    )
 
 
 def test_a_hold_that_is_in_effect_is_kept() -> None:
@@ -155,7 +158,7 @@ def test_outcomes_from_a_lost_log_are_retired_by_the_start_of_the_current_log_an
     lost = (Outcome(commit=FIRST_HEAD),)
     log = replace(org.state.policy.log, origin="acme/restored")
     org.adopt(replace(org.propose(log=log, seen=heads_of(lost)[-1]), inherited=lost))
-    assert answer(select_retired, context_of(org), org.now, set()) == "policy.mistake"
+    assert answer(select_retired, context_of(org), org.now, set()) == "policy.incorrect"
     retired = select_retired(context_of(org), org.now + DAY, set())
     review = review_change(
         draft_new_log(context_of(org), retired, origin="acme/2", at=org.now), context_of(org), at=org.now
@@ -176,7 +179,7 @@ def test_a_signer_refuses_a_new_log_that_does_more_than_retire() -> None:
         return tuple(replace(revoked, good_until=head) for revoked in honest.policy.revoked_keys)
 
     assert check(*honest.inherited) == OK
-    assert check(third, fourth, fifth) == "proposal.inherited"
+    assert check(third, fourth, fifth) == "proposal.incomplete releases"
     swapped = (revocation, fourth, third, fifth)
     assert check(*swapped, revoked_keys=cut_at(heads_of(swapped)[3])) == "proposal.unsafe"
     assert check(*honest.inherited, Outcome(commit=FIRST_HEAD)) == "proposal.unsafe"
@@ -250,7 +253,7 @@ def test_a_new_log_lists_the_blocked_keys_and_later_drafts_do_not() -> None:
     after = draft_new_log(context_of(org), set(), origin="acme/2", at=org.now)
     assert require_settings(before.policy).blocks is None
     assert require_settings(after.policy).blocks == org.state.blocked
-    assert answer(check_change, before, context_of(org), at=org.now) == "proposal.blocks"
+    assert answer(check_change, before, context_of(org), at=org.now) == "proposal.incomplete blocks"
     check_change(after, context_of(org), at=org.now)
 
     org.change(log=after.policy.log, notes=after.policy.notes)

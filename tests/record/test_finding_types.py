@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 
+import json
+
 import pytest
 
+from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import Finding, Findings, arrange_findings, read_findings, write_findings
 from quorumseal.record.severity import Severity
 from tests.harness.findings import BUILT, SCRIPT
@@ -70,3 +74,13 @@ def test_a_malformed_findings_file_or_one_over_the_limits_is_refused(content: by
 @pytest.mark.parametrize(("size", "expected"), [(256 << 10, "format.unknown"), ((256 << 10) + 1, MALFORMED)])
 def test_a_findings_file_over_256_kib_is_refused_before_its_type_is_read(size: int, expected: str) -> None:
     assert answer(read_findings, b"{}".ljust(size)) == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "former"),
+    [("severity", "mark"), ("message", "says"), ("details", "quotes"), ("critical", "alarm")],
+)
+def test_findings_with_a_former_json_name_are_refused(name: str, former: str) -> None:
+    written = write_findings([Finding(code="script", severity=Severity.CRITICAL, message="A script runs")])
+    with pytest.raises(FormatError):
+        read_findings(canonical_json(json.loads(written.decode().replace(name, former))))

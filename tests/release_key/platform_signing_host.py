@@ -94,7 +94,7 @@ class PlatformSigningHost:
 
     def code_of(self, line: str) -> str:
         Path("status.json").write_bytes(self.org.status_file())
-        return str(self.run(f"{line} --json").json.get("code"))
+        return str(self.run(f"{line} --json").code_and_cause)
 
 
 def unpack_answer() -> dict[str, bytes]:

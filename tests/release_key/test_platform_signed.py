@@ -60,7 +60,7 @@ def site(
 def test_a_release_from_before_the_script_was_set_up_is_not_signed(site: PlatformSigningHost) -> None:
     request = site.release()
     site.since = request.signed_at + MINUTE
-    assert site.refuse(site.pack(request)).code == "sign.too_old"
+    assert site.refuse(site.pack(request)).code_and_cause == "release_key.outdated too_old"
     site.since = request.signed_at
     assert site.sign(site.pack(request))["widget.exe"] == b"MZ+signed"
 
@@ -77,7 +77,10 @@ def test_a_key_that_two_products_share_never_starts_the_script(
     site.org.change(release_keys=listing(products="widget gadget"))
     site.org.cosign_checkpoint()
     site.pin_active_policy()
-    assert site.refuse(site.pack(site.release(product=product))).code == "release_key.product"
+    assert (
+        site.refuse(site.pack(site.release(product=product))).code_and_cause
+        == "release_key.not_allowed product"
+    )
 
 
 @pytest.mark.parametrize(("product", "exit_code"), [("widget", 0), ("gadget", 1)])
@@ -161,7 +164,7 @@ def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: Platfo
     whole, huge = site.pack(site.release()), tarfile.TarInfo("widget.exe")
     huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
     for given in b"", b"x" * 9999, tar_of([]), whole[:700], whole[: start + 513], gzip.compress(whole):
-        assert site.refuse(given).code == "sign.archive"
+        assert site.refuse(given).code_and_cause == "sign.input"
     assert "is larger than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
 
 
@@ -184,17 +187,17 @@ def test_the_unpacker_inherits_no_secrets_from_the_environment(
 @pytest.mark.parametrize(
     ("changes", "code"),
     [
-        ({"product": "gadget"}, "release_key.product"),
+        ({"product": "gadget"}, "release_key.not_allowed product"),
         ({"action": "break-glass"}, "release.provisional"),
-        ({"artifacts": (replace(IMAGE, uri="oci://--key=x/widget:1"),)}, "sign.image"),
-        ({"artifacts": (replace(IMAGE, uri="oci://acme.example/$(id):1"),)}, "sign.image"),
-        ({"artifacts": (subject(STATEMENT),)}, "request.name_twice"),
+        ({"artifacts": (replace(IMAGE, uri="oci://--key=x/widget:1"),)}, "sign.input image"),
+        ({"artifacts": (replace(IMAGE, uri="oci://acme.example/$(id):1"),)}, "sign.input image"),
+        ({"artifacts": (subject(STATEMENT),)}, "request.file_name duplicate"),
     ],
 )
 def test_the_script_does_not_run_for_an_ineligible_release_such_as_break_glass(
     site: PlatformSigningHost, changes: dict[str, Any], code: str
 ) -> None:
-    assert site.refuse(site.pack(site.release(**changes))).code == code
+    assert site.refuse(site.pack(site.release(**changes))).code_and_cause == code
 
 
 def test_the_script_does_not_run_for_a_file_name_with_a_command_injection(
@@ -204,7 +207,7 @@ def test_the_script_does_not_run_for_a_file_name_with_a_command_injection(
     with monkeypatch.context() as careless:  # an honest coordinator would not take the request
         careless.setattr("quorumseal.statements.file_names._FORBIDDEN", frozenset())
         given = site.pack(site.release(artifacts=(subject(*evil),)), [evil])
-    assert site.refuse(given).code == "request.name_character"
+    assert site.refuse(given).code_and_cause == "request.file_name character"
 
 
 def test_the_script_does_not_run_for_a_bundle_without_a_quorum(site: PlatformSigningHost) -> None:
@@ -357,17 +360,17 @@ def revoke_the_copy(site: PlatformSigningHost, _: Request) -> None:
         (lambda *_: Path("signed/widget.exe").write_bytes(b"evil"), "artifact.other"),
         (lambda *_: Path("signed/more.exe").write_bytes(b"MZ+signed"), "artifact.renamed"),
         (lambda *_: Path("signed/widget.exe").unlink(), "artifact.missing"),
-        (lambda *_: Path("signed", STATEMENT).unlink(), "copies.missing"),
+        (lambda *_: Path("signed", STATEMENT).unlink(), "platform_signed.missing"),
         (lambda *_: Path("signed", STATEMENT).write_text("[" * 9999), "format.malformed"),
         (lambda *_: Path("signed", BUNDLE).write_text("{}"), "format.unknown"),
         (lambda *_: Path("signed/widget@2.signed-copies.json").touch(), "usage.bundles"),
-        (restate("alice"), "copies.signature"),
-        (restate("release", "2.0"), "copies.other"),
-        (list_for_gadget, "copies.signature"),
-        (revoke_key, "copies.signature"),
-        (replace_key, "copies.signature"),
-        (leave_a_file_out, "copies.other"),
-        (call_a_file_an_image, "copies.other"),
+        (restate("alice"), "platform_signed.invalid signature"),
+        (restate("release", "2.0"), "platform_signed.invalid files"),
+        (list_for_gadget, "platform_signed.invalid signature"),
+        (revoke_key, "platform_signed.invalid signature"),
+        (replace_key, "platform_signed.invalid signature"),
+        (leave_a_file_out, "platform_signed.invalid files"),
+        (call_a_file_an_image, "platform_signed.invalid files"),
         (lambda site, _: site.org.release(action="revoke", artifacts=()), "release.revoked"),
         (revoke_the_copy, "release.revoked"),
     ],
@@ -387,7 +390,7 @@ def test_platform_signed_files_of_a_break_glass_release_do_not_verify(site: Plat
     Path("signed", BUNDLE).write_bytes(site.org.bundle(asked))
     Path("signed/widget.exe").write_bytes(b"MZ+signed")
     restate("release")(site, asked)
-    assert site.code_of(f"{VERIFY} --allow-break-glass") == "copies.other"
+    assert site.code_of(f"{VERIFY} --allow-break-glass") == "platform_signed.invalid files"
 
 
 def test_platform_signed_verification_applies_other_options_and_reports_only_changed_files(

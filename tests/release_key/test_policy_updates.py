@@ -61,7 +61,7 @@ def answering(receipt: Envelope, *, is_sending: bool = False) -> Callable[[str, 
 
 
 def refusing(*_: object) -> bytes:
-    raise QuorumsealError("add_on.unknown")
+    raise QuorumsealError("service.unknown")
 
 
 @pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "error"])

@@ -31,7 +31,7 @@ def keeper(tmp_path: Path) -> ReleaseKeyHarness:
 
 
 def error(keeper: ReleaseKeyHarness, question: SignRequest) -> str:
-    return error_of(keeper.sign, question).code
+    return error_of(keeper.sign, question).code_and_cause
 
 
 def changing(**changes: Any) -> Callable[[InMemoryOrg], object]:
@@ -54,7 +54,7 @@ def test_a_release_with_an_approval_missing_gets_no_signature(keeper: ReleaseKey
 @pytest.mark.parametrize(
     ("changes", "code"),
     [
-        ({"product": "gadget"}, "release_key.product"),
+        ({"product": "gadget"}, "release_key.not_allowed product"),
         ({"action": "break-glass"}, "release.provisional"),
         ({"action": "revoke"}, "release.other"),
         ({"action": "hold"}, "release.other"),
@@ -75,7 +75,7 @@ def test_a_key_that_an_older_policy_gives_to_two_products_signs_nothing(
     """Otherwise, a requester of gadget would get a signature for an image in widget's repository."""
     changing(release_keys=listing(products="widget gadget"))(keeper.org)
     question = keeper.question(keeper.org.release(product=product, artifacts=(IMAGE,)))
-    assert error(keeper, question) == "release_key.product"
+    assert error(keeper, question) == "release_key.not_allowed product"
     commit = verify_whole_release(question.bundle, keeper.org.trust, status=None, at=keeper.org.now)
     assert commit.ceremony.request.product == product  # The bundle itself still verifies.
 
@@ -94,7 +94,7 @@ def test_a_break_glass_release_is_signed_once_it_is_ratified(keeper: ReleaseKeyH
 
 def test_a_demo_gets_no_signature(tmp_path: Path) -> None:
     keeper = ReleaseKeyHarness(tmp_path, notes=replace(SETTINGS, demo=True).to_json())
-    assert error(keeper, keeper.question(keeper.org.release())) == "release_key.demo"
+    assert error(keeper, keeper.question(keeper.org.release())) == "release_key.not_allowed demo"
 
 
 def test_a_release_of_another_organization_gets_no_signature(keeper: ReleaseKeyHarness) -> None:
@@ -114,9 +114,9 @@ def test_a_release_of_another_organization_gets_no_signature(keeper: ReleaseKeyH
         (changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan")), "release.revoked_key"),
         (changing(signers=WITHOUT_DAN), "release_key.outdated"),
         (changing(rules=(replace(RULES[0], quorum=(need("security", 2),)),)), "release_key.outdated"),
-        (changing(release_keys=()), "release_key.product"),
-        (changing(release_keys=(), revoked_keys=revoked_keys("release")), "release_key.product"),
-        (changing(release_keys=listing("release/2")), "release_key.product"),
+        (changing(release_keys=()), "release_key.not_allowed product"),
+        (changing(release_keys=(), revoked_keys=revoked_keys("release")), "release_key.not_allowed product"),
+        (changing(release_keys=listing("release/2")), "release_key.not_allowed product"),
     ],
 )
 def test_a_release_that_is_no_longer_valid_is_not_signed_even_with_an_older_status_file(

@@ -43,7 +43,7 @@ def test_a_new_log_that_was_signed_before_a_block_cannot_end_it() -> None:
     org = InMemoryOrg()
     proposal = propose_log(org)
     org.block("dan", "alice bob")
-    assert answer(org.adopt, proposal) == "proposal.blocks"
+    assert answer(org.adopt, proposal) == "proposal.incomplete blocks"
     assert answer(append_entry, org.state, entry_of(org, proposal), org.store, at=org.now) == "log.blocks"
 
 
@@ -52,24 +52,24 @@ def test_a_new_log_can_add_a_block_but_cannot_exchange_one_for_another() -> None
     org.block("rita", "alice bob")
     keys = keys_of("dan", org.state.policy, org.state.root)
     both = keys | org.state.blocked
-    assert answer(org.adopt, propose_log(org, blocks=sorted(keys))) == "proposal.blocks"
+    assert answer(org.adopt, propose_log(org, blocks=sorted(keys))) == "proposal.incomplete blocks"
     org.adopt(propose_log(org, blocks=sorted(both)))
     assert org.state.blocked == both
 
 
 def test_a_new_log_cannot_block_a_key_that_it_unblocks_or_does_not_list() -> None:
     org = InMemoryOrg()
-    assert answer(org.adopt, propose_log(org, blocks=[key("stranger").id])) == "proposal.blocks"
+    assert answer(org.adopt, propose_log(org, blocks=[key("stranger").id])) == "proposal.incomplete blocks"
     org.block("dan", "alice bob")
     keys = sorted(org.state.blocked)
-    assert answer(org.adopt, propose_log(org, blocks=keys, unblocks=keys)) == "proposal.blocks"
+    assert answer(org.adopt, propose_log(org, blocks=keys, unblocks=keys)) == "proposal.incomplete blocks"
 
 
 def test_a_list_of_blocked_keys_is_refused_and_has_no_effect_unless_a_new_log_starts() -> None:
     org = InMemoryOrg()
     keys = sorted(keys_of("dan", org.state.policy, org.state.root))
     proposal = propose_log(org, org.state.policy.log.origin, blocks=keys)
-    assert answer(org.adopt, proposal) == "proposal.blocks"
+    assert answer(org.adopt, proposal) == "proposal.incomplete blocks"
     assert not append_entry(org.state, entry_of(org, proposal), org.store, at=org.now).blocked
 
 

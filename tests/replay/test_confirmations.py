@@ -43,7 +43,7 @@ def due(org: InMemoryOrg) -> dict[str, datetime]:
 
 
 def test_the_first_policy_and_ordinary_releases_need_no_confirmation(org: InMemoryOrg) -> None:
-    assert declares(org, PublisherConfirmation, "pub", **seen_in(org)) == "confirmation.needless"
+    assert declares(org, PublisherConfirmation, "pub", **seen_in(org)) == "confirmation.stale not_due"
 
 
 def test_a_person_with_the_role_is_not_a_publisher() -> None:
@@ -61,7 +61,7 @@ def test_each_event_is_confirmed_exactly_once(org: InMemoryOrg, event: Event) ->
     assert declares(org, PublisherConfirmation, "pub", **seen_in(org)) == OK
     assert due(org) == {}
     org.now += MINUTE
-    assert declares(org, PublisherConfirmation, "pub", **seen_in(org)) == "confirmation.needless"
+    assert declares(org, PublisherConfirmation, "pub", **seen_in(org)) == "confirmation.stale not_due"
 
 
 @each_event
@@ -69,7 +69,7 @@ def test_a_confirmation_from_a_log_that_hides_the_event_has_no_effect(org: InMem
     shown_to_publisher = branch_of(org)
     event(org)
     expected, seen = due(org), seen_in(shown_to_publisher)
-    assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.mismatch"
+    assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.stale mismatch"
     org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **seen), "pub").to_json())
     assert due(org) == expected != {}
 
@@ -82,14 +82,15 @@ def test_confirming_a_hold_does_not_confirm_a_revocation_that_was_hidden_from_th
     for log in org, shown_to_publisher:
         log.release("0.9", "hold")
     assert (
-        declares(org, PublisherConfirmation, "pub", **seen_in(shown_to_publisher)) == "confirmation.mismatch"
+        declares(org, PublisherConfirmation, "pub", **seen_in(shown_to_publisher))
+        == "confirmation.stale mismatch"
     )
 
 
 @pytest.mark.parametrize("name", ["alice", "ci"])
 def test_no_one_else_can_confirm_for_a_publisher(org: InMemoryOrg, name: str) -> None:
     org.change()
-    assert declares(org, PublisherConfirmation, name, **seen_in(org)) == "confirmation.needless"
+    assert declares(org, PublisherConfirmation, name, **seen_in(org)) == "confirmation.stale not_due"
     forged = PublisherConfirmation(signer="pub", signed_at=org.now, **seen_in(org))
     org.force("note", sign(forged, name).to_json())
     assert [*due(org)] == ["pub"]
@@ -159,7 +160,7 @@ def test_a_confirmation_from_a_log_with_other_notes_has_no_effect(org: InMemoryO
     copy_entries(org, start, shown_to_publisher)
     assert shown_to_publisher.state.witness_state.head == org.state.witness_state.head
     seen = seen_in(shown_to_publisher)
-    assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.mismatch"
+    assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.stale mismatch"
     org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **seen), "pub").to_json())
     assert [*due(org)] == ["pub"]
 

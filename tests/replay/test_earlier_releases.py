@@ -108,8 +108,11 @@ def test_a_version_that_only_an_earlier_log_has_cannot_get_new_files(action: str
     org.adopt(plan_log(org))
     reader, files = skipping_old_logs(org), (subject(content=b"backdoor"),)
     for version in ("2.0-RC", "2.0-rc"):
-        assert asks(reader, action=action, version=version, artifacts=files) == "request.earlier_log"
-    assert asks(org, version="2.0-RC", artifacts=files) == "request.other_bytes"
+        assert (
+            asks(reader, action=action, version=version, artifacts=files)
+            == "request.version_used earlier_log"
+        )
+    assert asks(org, version="2.0-RC", artifacts=files) == "request.version_used other_files"
     assert asks(reader, version="3.0", artifacts=files) == OK
 
 

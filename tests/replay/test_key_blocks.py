@@ -52,7 +52,7 @@ def test_a_key_is_blocked_only_if_the_deciding_block_statement_names_it() -> Non
     [
         ("bob", {}, OK),
         ("alice", {}, "block.repeated"),
-        ("ci", {}, "block.not_allowed"),
+        ("ci", {}, "statement.not_allowed block"),
         ("bob/phone", {}, "statement.passkey"),
         ("bob", {"keys": key_ids("alice")}, "block.keys"),
         ("bob", {"keys": key_ids("log")}, "block.keys"),

@@ -36,10 +36,14 @@ def test_receipts_and_go_aheads_need_an_approved_release_with_a_publisher() -> N
     org = publishing_org()
     released, other_product = org.release(), org.release(product="gadget")
     for request in org.submit_request(version="2.0"), org.release(action="hold"):
-        assert report(org, request, "started") == publish(org, request) == "delivery.unapproved"
-    assert report(org, other_product, "started") == publish(org, other_product) == "delivery.no_publisher"
+        assert report(org, request, "started") == publish(org, request) == "delivery.not_possible unapproved"
+    assert (
+        report(org, other_product, "started")
+        == publish(org, other_product)
+        == "delivery.not_possible no_publisher"
+    )
     org.change(notes=notes_with(replace(INDEX, publisher=None)))
-    assert publish(org, released) == "delivery.no_publisher"
+    assert publish(org, released) == "delivery.not_possible no_publisher"
 
 
 def test_the_limit_on_receipts_leaves_room_for_a_withdrawal(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -58,7 +62,7 @@ def test_one_person_cannot_use_up_the_go_aheads_of_another() -> None:
     org = publishing_org()
     request = org.release()
     answers = [publish(org, request) for _ in range(MAX_GO_AHEADS_PER_SIGNER + 1)]
-    assert answers == [OK] * MAX_GO_AHEADS_PER_SIGNER + ["publish.too_many"]
+    assert answers == [OK] * MAX_GO_AHEADS_PER_SIGNER + ["statement.quota publish"]
     assert publish(org, request, "carol") == OK
 
 
@@ -68,13 +72,13 @@ def test_a_release_with_a_publisher_cannot_have_a_timeout_over_30_days() -> None
         "expires": org.now + 90 * DAY,
         "notes": RequestNotes(deadline=org.now + 31 * DAY).to_json(),
     }
-    assert asks(org, **late) == "delivery.deadline"
+    assert asks(org, **late) == "request.deadline delivery"
     assert asks(org, product="gadget", **late) == OK
     request = org.submit_request(expires=org.now + 90 * DAY)
     latest = request.signed_at + 30 * DAY
     assert (
         declares(org, Extension, "rita", request=request.digest, deadline=latest + MINUTE)
-        == "delivery.deadline"
+        == "request.deadline delivery"
     )
     assert declares(org, Extension, "rita", request=request.digest, deadline=latest) == OK
     org.approve(request)

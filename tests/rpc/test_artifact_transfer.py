@@ -73,11 +73,14 @@ def test_swapped_bytes_are_refused_and_discarded(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("answer", "code"),
     [
-        (lambda _: ArtifactChunk(size=MAX_FILE_BYTES + 1, data=bytes(CHUNK_BYTES)), "coordinator.answer"),
-        (lambda _: ArtifactChunk(size=CHUNK_BYTES, data=b"x"), "coordinator.answer"),
-        (lambda _: ArtifactChunk(size=CHUNK_BYTES, data=b""), "coordinator.answer"),
-        (lambda _: ArtifactChunk(size=1, data=b"more than announced"), "coordinator.answer"),
-        (lambda at: ArtifactChunk(size=at + 2 * CHUNK_BYTES, data=bytes(CHUNK_BYTES)), "storage.no_space"),
+        (lambda _: ArtifactChunk(size=MAX_FILE_BYTES + 1, data=bytes(CHUNK_BYTES)), "coordinator.response"),
+        (lambda _: ArtifactChunk(size=CHUNK_BYTES, data=b"x"), "coordinator.response"),
+        (lambda _: ArtifactChunk(size=CHUNK_BYTES, data=b""), "coordinator.response"),
+        (lambda _: ArtifactChunk(size=1, data=b"more than announced"), "coordinator.response"),
+        (
+            lambda at: ArtifactChunk(size=at + 2 * CHUNK_BYTES, data=bytes(CHUNK_BYTES)),
+            "storage.local_space disk",
+        ),
     ],
     ids=["huge", "trickle", "no progress", "overlong", "ever growing"],
 )
@@ -93,7 +96,7 @@ def test_an_endless_download_is_stopped_before_the_disk_is_full(
 
 
 def test_a_download_that_cannot_be_saved_says_so(tmp_path: Path) -> None:
-    assert download(tmp_path / "missing" / "file", honest) == ("storage.no_space", [])
+    assert download(tmp_path / "missing" / "file", honest) == ("storage.local_space disk", [])
 
 
 @pytest.mark.parametrize("stored", [0, 7, len(CONTENT) + 1])
@@ -108,5 +111,5 @@ def test_an_upload_that_makes_no_progress_ends(tmp_path: Path, stored: int) -> N
     (tmp_path / "file").write_bytes(CONTENT)
     client: Any = SimpleNamespace(put_artifact=put_artifact)
     assert (
-        code_of(lambda: upload_artifact(client, "", DIGEST, str(tmp_path / "file"))) == "coordinator.answer"
+        code_of(lambda: upload_artifact(client, "", DIGEST, str(tmp_path / "file"))) == "coordinator.response"
     )

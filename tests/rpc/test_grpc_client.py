@@ -112,7 +112,7 @@ def test_a_malformed_response_is_refused_without_echoing_its_contents(
 ) -> None:
     with liar.link(answer) as transport:
         error = error_of(call, transport)
-    assert (error.code, error.facts) == ("coordinator.answer", {})
+    assert (error.code, error.facts) == ("coordinator.response", {})
 
 
 @pytest.mark.slow
@@ -130,8 +130,8 @@ def test_an_attachment_with_the_wrong_digest_is_treated_as_missing(liar: Scripte
     ("first", "calls", "code"),
     [
         ("coordinator.busy", 2, "invitation.used"),
-        ("coordinator.defect", 1, "coordinator.defect"),
-        ("log.rewound", 1, "coordinator.unreachable"),
+        ("coordinator.internal_error", 1, "coordinator.internal_error"),
+        ("log.rolled_back", 1, "coordinator.unreachable"),
         ("log.fork", 1, "coordinator.refused"),
     ],
 )

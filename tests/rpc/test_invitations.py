@@ -41,4 +41,4 @@ def test_a_malformed_invitation_is_refused_without_being_echoed(line: str) -> No
 
 def test_the_fingerprint_of_a_chain_is_that_of_its_first_certificate() -> None:
     assert certificate_fingerprint(TLS.certificate * 2) == certificate_fingerprint(TLS.certificate)
-    assert error_of(certificate_fingerprint, TLS.key).code == "certificate.malformed"
+    assert error_of(certificate_fingerprint, TLS.key).code_and_cause == "settings.unusable certificate"

@@ -38,8 +38,8 @@ def files(count: int) -> dict[str, Any]:
         ("bob/phone", {}, "statement.passkey"),
         ("rita", {"signed_at": START + SKEW + TICK}, "statement.time"),
         ("rita", {"product": "gizmo"}, "request.no_rule"),
-        ("rita", {"waivers": names("scan")}, "request.waiver"),
-        ("rita", {"lifts": frozenset({FOREIGN})}, "request.lifts"),
+        ("rita", {"waivers": names("scan")}, "request.not_allowed waiver"),
+        ("rita", {"lifts": frozenset({FOREIGN})}, "request.mismatch lifts"),
         ("rita", {"notes": {"deadline": "soon"}}, "statement.unreadable"),
         ("rita", {"notes": notes()["notes"] | {"unknown": 1}}, "statement.unreadable"),
         ("rita", notes(deadline=START), "request.expired"),
@@ -49,10 +49,10 @@ def files(count: int) -> dict[str, Any]:
         (
             "rita",
             notes(evidence=tuple(replace(SCAN, name=str(number)) for number in range(33))),
-            "request.evidence",
+            "request.too_large evidence",
         ),
-        ("rita", notes(evidence=(SCAN, SCAN)), "request.name_twice"),
-        ("rita", {"artifacts": (subject("a;b"),)}, "request.name_character"),
+        ("rita", notes(evidence=(SCAN, SCAN)), "request.file_name duplicate"),
+        ("rita", {"artifacts": (subject("a;b"),)}, "request.file_name character"),
         ("rita", files(1000), "statement.too_large"),
     ],
 )
@@ -125,9 +125,12 @@ def test_a_requester_can_supersede_only_their_own_open_request_for_the_same_vers
     org = InMemoryOrg()
     first = org.submit_request()
     assert asks(org, expires=START + 5 * DAY) == "request.open_exists"
-    assert asks(org, "bob", **notes(supersedes=first.digest)) == "request.supersedes"
-    assert asks(org, version="2.0", **notes(supersedes=first.digest)) == "request.supersedes"
-    assert asks(org, "ci", on_behalf_of="rita", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert asks(org, "bob", **notes(supersedes=first.digest)) == "request.mismatch supersedes"
+    assert asks(org, version="2.0", **notes(supersedes=first.digest)) == "request.mismatch supersedes"
+    assert (
+        asks(org, "ci", on_behalf_of="rita", **notes(supersedes=first.digest))
+        == "request.mismatch supersedes"
+    )
     assert (asks(org, "bob", artifacts=(subject(content=b"evil"),)), org.ceremony_state_of(first).ending) == (
         OK,
         None,
@@ -140,7 +143,7 @@ def test_the_limit_on_open_requests_applies_to_each_key_separately(monkeypatch: 
     monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 2)
     org = InMemoryOrg()
     org.release()
-    assert [asks(org, "dan", version=version) for version in "234"] == [OK, OK, "request.too_many"]
+    assert [asks(org, "dan", version=version) for version in "234"] == [OK, OK, "request.quota open_requests"]
     assert [
         asks(org, "dan/spare", version="4"),
         asks(org, version="4"),
@@ -155,7 +158,7 @@ def test_repeatedly_requesting_and_canceling_hits_a_daily_limit_per_requester(
     org = InMemoryOrg()
     for _ in range(2):
         org.reject(org.submit_request(), "rita")
-    assert (asks(org, version="2"), asks(org, "bob", version="2")) == ("request.too_often", OK)
+    assert (asks(org, version="2"), asks(org, "bob", version="2")) == ("request.quota failed_requests", OK)
     org.wait(DAY - MINUTE)
     assert asks(org, version="2") == OK
 
@@ -177,9 +180,9 @@ def test_new_release_requests_are_refused_while_too_many_commits_are_unwitnessed
         ("carol", {"checks": "scan"}, OK),
         ("carol", {}, "decision.checks"),
         ("bob/phone", {}, OK),
-        ("dan", {"checks": "scan"}, "decision.requester"),
-        ("rita", {}, "decision.no_role"),
-        ("alice", {"roles": "security"}, "decision.no_role"),
+        ("dan", {"checks": "scan"}, "decision.not_allowed requester"),
+        ("rita", {}, "decision.not_allowed no_role"),
+        ("alice", {"roles": "security"}, "decision.not_allowed no_role"),
         ("alice", {"notes": {"unknown": 1}}, "statement.unreadable"),
         ("alice", {"checks": " ".join(f"check{number}" for number in range(500))}, "statement.too_large"),
     ],
@@ -225,7 +228,7 @@ def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
     assert (approves(org, asked, "carol"), rejects(org, asked, "carol", "managers")) == (
         "decision.final",
     ) * 2
-    assert rejects(org, asked, "ci") == "decision.no_role"
+    assert rejects(org, asked, "ci") == "decision.not_allowed no_role"
     assert (rejects(org, asked, "carol"), approves(org, asked, "dan")) == (OK, "ceremony.vetoed")
 
 

@@ -100,7 +100,7 @@ def test_a_future_dated_approval_by_a_machine_neither_delays_nor_enables_deliver
     assert status(org, request) == "pending due"
     org.wait(20 * DAY)
     assert status(org, request) == WINDOW_CLOSED
-    assert publish(org, request, "ci") == "publish.not_allowed"
+    assert publish(org, request, "ci") == "statement.not_allowed publish"
 
 
 def test_a_future_dated_passkey_approval_enables_nothing_early_or_after_30_days() -> None:
@@ -135,7 +135,7 @@ def test_a_go_ahead_from_a_person_outside_the_quorum_has_no_effect() -> None:
     org = publishing_org()
     request = org.release()
     org.wait(5 * DAY)
-    assert publish(org, request, "rita") == "publish.not_allowed"
+    assert publish(org, request, "rita") == "statement.not_allowed publish"
     assert publish(org, request, "bob/phone") == "statement.passkey"
     force_go_ahead(org, request, "rita", org.state.policy.digest)
     assert status(org, request) == WINDOW_CLOSED
@@ -157,7 +157,7 @@ def test_a_go_ahead_has_no_effect_after_30_days() -> None:
     org.wait(30 * DAY - MINUTE)
     assert publish(org, request) == OK
     org.wait(2 * MINUTE)
-    assert publish(org, request) == "publish.too_old"
+    assert publish(org, request) == "delivery.not_possible too_old"
     force_go_ahead(org, request, "bob", org.state.policy.digest)
     assert status(org, request) == "skipped too-old"
 
@@ -166,7 +166,7 @@ def test_nobody_can_publish_a_product_that_has_lost_its_rule() -> None:
     org = publishing_org()
     request = org.release()
     org.change_by_newer_version(rules=tuple(replace(rule, products=names("gadget")) for rule in POLICY.rules))
-    assert publish(org, request) == "publish.not_allowed"
+    assert publish(org, request) == "statement.not_allowed publish"
 
 
 def test_a_blocked_key_in_the_quorum_stops_delivery() -> None:

@@ -37,7 +37,7 @@ def test_a_decision_must_name_its_request_by_a_well_formed_digest() -> None:
 def test_an_incident_report_for_an_open_break_glass_request_is_refused() -> None:
     org = InMemoryOrg()
     request = org.submit_request(action="break-glass")
-    assert declares(org, Report, "alice", request=request.digest, text=FOREIGN) == "report.needless"
+    assert declares(org, Report, "alice", request=request.digest, text=FOREIGN) == "request.mismatch report"
 
 
 def test_a_passkey_cannot_vouch_for_its_own_enrollment() -> None:

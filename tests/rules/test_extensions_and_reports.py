@@ -16,10 +16,10 @@ from tests.rules.submission_helpers import declares
     [
         ("rita", [4, 7], OK),
         ("ci", [4], OK),
-        ("alice", [4], "extension.not_allowed"),
-        ("rita", [3], "extension.deadline"),
-        ("rita", [8], "extension.deadline"),
-        ("rita", [4, 5, 6], "extension.too_many"),
+        ("alice", [4], "statement.not_allowed extension"),
+        ("rita", [3], "request.deadline extension"),
+        ("rita", [8], "request.deadline extension"),
+        ("rita", [4, 5, 6], "statement.quota extensions"),
     ],
 )
 def test_only_the_requester_can_extend_a_timeout_a_limited_number_of_times_up_to_the_expiry(
@@ -53,11 +53,11 @@ def test_reminders_are_limited_to_one_per_hour_and_ten_per_signer() -> None:
     for _ in range(10):
         assert declares(org, Reminder, "bob", request=asked.digest) == OK
         org.wait(HOUR - TICK)
-        assert declares(org, Reminder, "rita", request=asked.digest) == "reminder.too_soon"
+        assert declares(org, Reminder, "rita", request=asked.digest) == "statement.quota reminder_interval"
         org.wait(TICK)
     answers = [declares(org, Reminder, by, request=asked.digest) for by in ("bob", "bob/phone", "rita")]
-    assert answers == ["reminder.too_many", "statement.passkey", OK]
-    assert declares(org, Reminder, "dan", request=org.approve(asked).digest) == "ceremony.committed"
+    assert answers == ["statement.quota reminders", "statement.passkey", OK]
+    assert declares(org, Reminder, "dan", request=org.approve(asked).digest) == "ceremony.ended committed"
 
 
 def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_change() -> None:
@@ -68,7 +68,15 @@ def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_chan
     for by, about in ("alice", plain), ("ci", urgent), *[("alice", urgent)] * 4, ("bob", urgent):
         org.wait(MINUTE)
         answers.append(declares(org, Report, by, request=about.digest, text=FOREIGN))
-    assert answers == ["report.needless", "report.not_allowed", OK, OK, OK, "report.too_many", OK]
+    assert answers == [
+        "request.mismatch report",
+        "statement.not_allowed report",
+        OK,
+        OK,
+        OK,
+        "statement.quota reports",
+        OK,
+    ]
     assert [report.signer for report in org.ceremony_state_of(urgent).declarations(Report)] == [
         "alice"
     ] * 3 + ["bob"]

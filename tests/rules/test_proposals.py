@@ -57,9 +57,9 @@ def agent(label: str) -> dict[str, Any]:
         ("erin/hybrid agent/hybrid erin", "erin/hybrid agent/hybrid", OK),  # Her key gains a second key.
         ("erin/hybrid agent/hybrid erin", "erin agent/hybrid", "enrollment.signature"),
         ("erin agent erin/hybrid", "erin agent", "enrollment.signature"),
-        ("erin/hybrid erin code", "erin/hybrid code", "enrollment.agent_key"),
-        ("erin erin code", "erin code", "enrollment.agent_key"),
-        ("erin agent/p256 code", "erin agent/p256 code", "enrollment.agent_key"),
+        ("erin/hybrid erin code", "erin/hybrid code", "enrollment.keys agent_key"),
+        ("erin erin code", "erin code", "enrollment.keys agent_key"),
+        ("erin agent/p256 code", "erin agent/p256 code", "enrollment.keys agent_key"),
     ],
 )
 def test_an_enrollment_must_be_signed_by_every_key_that_it_lists(keys: str, by: str, expected: str) -> None:
@@ -88,11 +88,11 @@ def test_an_enrollment_over_4_kib_is_refused_before_it_is_parsed(size: int, expe
         ({"notes": None}, OK),
         ({"history": ()}, "proposal.stale"),
         ({"history": (FOREIGN,), "log": NEW_LOG}, "proposal.stale"),
-        ({"seen": FOREIGN}, "proposal.seen"),
-        ({"seen": FOREIGN, "log": NEW_LOG}, "proposal.inherited"),
-        ({"revoked_keys": revoked_keys("old", FOREIGN)}, "proposal.seen"),
-        ({"root": replace(ROOT, organization="evil")}, "proposal.organisation"),
-        ({"root": replace(ROOT, quorum=(need("root", 4),))}, "proposal.root"),
+        ({"seen": FOREIGN}, "proposal.stale releases"),
+        ({"seen": FOREIGN, "log": NEW_LOG}, "proposal.incomplete releases"),
+        ({"revoked_keys": revoked_keys("old", FOREIGN)}, "proposal.stale releases"),
+        ({"root": replace(ROOT, organization="evil")}, "proposal.invalid organization"),
+        ({"root": replace(ROOT, quorum=(need("root", 4),))}, "proposal.invalid root"),
         (
             {
                 "root": replace(
@@ -104,7 +104,7 @@ def test_an_enrollment_over_4_kib_is_refused_before_it_is_parsed(size: int, expe
                     ),
                 )
             },
-            "proposal.root",
+            "proposal.invalid root",
         ),
         (
             {
@@ -115,18 +115,18 @@ def test_an_enrollment_over_4_kib_is_refused_before_it_is_parsed(size: int, expe
         ),
         (
             {"root": replace(ROOT, signers=(*ROOT.signers, *(signer(f"x{n}", "root") for n in range(62))))},
-            "proposal.members",
+            "proposal.invalid administrators",
         ),
         (seats(500), OK),
-        (seats(501), "proposal.seats"),
-        ({"log": witnessed_log(threshold=4)}, "proposal.witnesses"),
-        ({"log": witnessed_log(by="log/p256")}, "proposal.witnesses"),
-        (agent("alice"), "proposal.agents"),
-        (agent("alice/witness"), "proposal.agents"),
-        (agent("old") | {"revoked_keys": revoked_keys("old")}, "proposal.agents"),
+        (seats(501), "proposal.invalid approvals"),
+        ({"log": witnessed_log(threshold=4)}, "proposal.invalid witnesses"),
+        ({"log": witnessed_log(by="log/p256")}, "proposal.invalid witnesses"),
+        (agent("alice"), "proposal.invalid agents"),
+        (agent("alice/witness"), "proposal.invalid agents"),
+        (agent("old") | {"revoked_keys": revoked_keys("old")}, "proposal.invalid agents"),
         ({"notes": SETTINGS.to_json() | {"unknown": 1}}, "proposal.unreadable"),
         ({"notes": {"long": "x" * (1 << 20)}}, "proposal.too_large"),
-        ({"expires": START}, "proposal.expired"),
+        ({"expires": START}, "proposal.stale expired"),
         ({"by": "alice dan"}, "proposal.unsigned"),
     ],
 )
@@ -141,7 +141,10 @@ def test_the_first_policy_needs_a_valid_first_root_and_the_signatures_of_all_adm
     state_machine = CoordinatorStateMachine(None, MemoryStore(), at=START)
     assert awaited_signers(first_proposal(by="alice bob dan"), None) == ("carol",)
     assert answer(state_machine.adopt_policy, first_proposal(by="alice bob")) == "proposal.unsigned"
-    assert answer(state_machine.adopt_policy, replace(first_proposal(), root_payload=None)) == "proposal.root"
+    assert (
+        answer(state_machine.adopt_policy, replace(first_proposal(), root_payload=None))
+        == "proposal.invalid root"
+    )
     assert (
         answer(state_machine.adopt_policy, first_proposal(replace(ROOT, previous=FOREIGN)))
         == "proposal.stale"
@@ -259,17 +262,17 @@ def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:
 def test_a_policy_cannot_unblock_a_key_before_it_is_blocked() -> None:
     org = InMemoryOrg()
     notes = replace(SETTINGS, unblocks=frozenset({key("carol").id})).to_json()
-    assert attempt(org, org.change, notes=notes) == "proposal.unblocks"
+    assert attempt(org, org.change, notes=notes) == "proposal.stale unblocks"
 
 
 def test_a_proposal_may_predate_the_last_release_but_not_the_last_policy() -> None:
     org = InMemoryOrg()
     org.release()
     assert attempt(org, org.change, seen=FIRST_HEAD) == OK
-    assert attempt(org, org.change, seen=FIRST_HEAD) == "proposal.seen"
+    assert attempt(org, org.change, seen=FIRST_HEAD) == "proposal.stale releases"
     assert (
         attempt(org, org.adopt, replace(org.propose(), inherited=(Outcome(commit=FOREIGN),)))
-        == "proposal.seen"
+        == "proposal.stale releases"
     )
 
 
@@ -278,8 +281,8 @@ def test_a_proposal_may_predate_the_last_release_but_not_the_last_policy() -> No
     [
         (slice(3), OK),
         (slice(1, 3), OK),
-        (slice(2), "proposal.inherited"),
-        (slice(2, 3), "proposal.inherited"),
+        (slice(2), "proposal.incomplete releases"),
+        (slice(2, 3), "proposal.incomplete releases"),
     ],
 )
 def test_a_new_log_must_inherit_all_revocations_and_all_outcomes_since_the_last_policy(

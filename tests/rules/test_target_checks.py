@@ -137,7 +137,7 @@ def test_the_target_file_check_is_skipped_under_unreadable_settings() -> None:
 
 @pytest.mark.parametrize(
     ("target", "action", "expected"),
-    [(PYPI, "release", "delivery.deadline"), (MONITORED, "release", OK), (PYPI, "revoke", OK)],
+    [(PYPI, "release", "request.deadline delivery"), (MONITORED, "release", OK), (PYPI, "revoke", OK)],
 )
 def test_a_request_timeout_must_leave_time_for_the_publisher(
     target: Target, action: str, expected: str
@@ -177,7 +177,7 @@ def test_an_approval_cannot_be_renewed_after_its_targets_change(
     request = org.resume(request)
     assert ("alice" in find_backlog(org.state, org.store, at=org.now).to_renew) == is_renewable
     assert approves(org, request, "alice", "engineering", notes=renewal.to_json()) == (
-        OK if is_renewable else "decision.renewal"
+        OK if is_renewable else "decision.renewal targets"
     )
 
 
@@ -212,3 +212,13 @@ def test_a_staged_image_is_published_at_each_location_with_the_version_as_its_ta
         "ci.example/tools",
         "ci.example/widget",
     ]
+
+
+@pytest.mark.parametrize(("more", "registry"), [({}, "a.example"), ({"future_field": True}, "ci.example")])
+def test_image_references_follow_a_readable_target_even_if_other_settings_are_unreadable(
+    more: dict[str, bool], registry: str
+) -> None:
+    target = replace(PYPI, files=(), staging="ci.example/widget", location="oci:a.example/widget")
+    request = InMemoryOrg().draft(artifacts=(replace(subject("widget"), uri="oci://ci.example/widget:1"),))
+    policy = replace(POLICY, notes={"turns": [], "targets": [{**target.to_json(), **more}]})
+    assert [image.repository for image in published_images(request, policy)] == [f"{registry}/widget"]

@@ -22,28 +22,28 @@ def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
     ("before", "asked", "expected"),
     [
         ("release", "release 1.0 same", "request.already_approved"),
-        ("release", "release 1.0 other", "request.other_bytes"),
+        ("release", "release 1.0 other", "request.version_used other_files"),
         ("release", "release 2.0 same", OK),
         ("release", "break-glass 1.0 same", "request.already_approved"),
         ("break-glass", "release 1.0 same", OK),
-        ("break-glass", "release 1.0 other", "request.other_bytes"),
+        ("break-glass", "release 1.0 other", "request.version_used other_files"),
         ("break-glass", "break-glass 1.0 same", "request.already_approved"),
         ("release revoke", "release 1.0 other", "release.revoked"),
         ("release revoke", "break-glass 2.0 same", "release.revoked"),
         ("release revoke", "release 2.0 other", OK),
         ("release revoke", "release 1.0 same lifting", OK),
         ("release revoke", "release 1.0 other lifting", OK),
-        ("release revoke", "revoke 1.0 same", "request.already_revoked"),
-        ("release revoke", "hold 1.0 same", "request.already_revoked"),
+        ("release revoke", "revoke 1.0 same", "request.repeated revocation"),
+        ("release revoke", "hold 1.0 same", "request.repeated revocation"),
         ("release hold", "release 1.0 same", "release.held"),
         ("release hold", "release 2.0 same", "release.held"),
         ("release hold", "release 1.0 same lifting", OK),
-        ("release hold", "release 1.0 other lifting", "request.other_bytes"),
+        ("release hold", "release 1.0 other lifting", "request.version_used other_files"),
         ("release hold", "revoke 1.0 same", OK),
         ("release hold revoke", "release 1.0 same", "release.revoked"),
         ("release hold", "hold 1.0 same", OK),
-        ("release hold hold", "hold 1.0 same", "hold.repeated"),
-        ("release", "revoke 1.0 other", "request.foreign_bytes"),
+        ("release hold hold", "hold 1.0 same", "request.repeated hold"),
+        ("release", "revoke 1.0 other", "request.mismatch files"),
         ("release", "revoke 2.0 same", "release.unknown"),
     ],
 )
@@ -67,7 +67,7 @@ def test_a_version_that_differs_from_a_released_one_only_in_case_is_refused() ->
     org.release("1.0-rc1")
     assert (org.ceremony_state_of(other).ending, asks(org, version="1.0-RC1")) == (
         EndReason.SUPERSEDED,
-        "request.version_case",
+        "request.version_used letter_case",
     )
 
 
@@ -76,7 +76,7 @@ def test_revoking_shared_files_does_not_let_another_version_be_released_with_new
     org.release()
     org.release("2.0", artifacts=SAME)
     lifts = lifting(org, org.release(action="revoke"))
-    assert asks(org, version="2.0", artifacts=OTHER, lifts=lifts) == "request.other_bytes"
+    assert asks(org, version="2.0", artifacts=OTHER, lifts=lifts) == "request.version_used other_files"
 
 
 def test_a_release_is_revoked_again_for_more_files_or_after_a_lift() -> None:
@@ -102,7 +102,7 @@ def test_a_release_whose_log_entries_were_lost_can_be_revoked_by_version_but_not
     """Regression test: 95 revocations with 1,000 invented hashes each once filled the status file forever."""
     org = InMemoryOrg()
     org.change(log=witnessed_log(origin="log.acme.example/2"))
-    assert asks(org, action="revoke") == "request.foreign_bytes"
+    assert asks(org, action="revoke") == "request.mismatch files"
     assert asks(org, action="revoke", artifacts=()) == OK
 
 

@@ -53,9 +53,9 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
     ("reason", "evidence", "expected"),
     [
         (256 << 10, [1 << 20], OK),
-        ((256 << 10) + 1, [], "attachment.too_large"),
-        (1 << 20, [1 << 20], "attachment.too_large"),  # a text that is also called evidence
-        (20, [16 << 20], "attachment.too_large"),
+        ((256 << 10) + 1, [], "statement.too_large attachments"),
+        (1 << 20, [1 << 20], "statement.too_large attachments"),  # a text that is also called evidence
+        (20, [16 << 20], "statement.too_large attachments"),
     ],
 )
 def test_a_reason_or_evidence_attachment_over_its_size_limit_is_refused(
@@ -66,4 +66,4 @@ def test_a_reason_or_evidence_attachment_over_its_size_limit_is_refused(
 
 
 def test_an_attachment_that_its_statement_does_not_reference_is_refused() -> None:
-    assert answer(check_attachments, asking(attached(20)), [attached(21)]) == "attachment.unnamed"
+    assert answer(check_attachments, asking(attached(20)), [attached(21)]) == "attachment.mismatch unlisted"

@@ -52,7 +52,10 @@ def test_a_timeout_in_business_time_skips_nonworking_hours_and_holidays(
 @pytest.mark.parametrize("span", ["300bd", "9999bh"])
 def test_a_timeout_in_business_time_that_ends_over_a_year_ahead_is_refused(span: str) -> None:
     start = datetime(2027, 1, 4, tzinfo=UTC)
-    assert answer(add_duration, start, read_duration(span), BusinessCalendar(), UTC) == "request.working_time"
+    assert (
+        answer(add_duration, start, read_duration(span), BusinessCalendar(), UTC)
+        == "request.deadline business_hours"
+    )
 
 
 @pytest.mark.parametrize(

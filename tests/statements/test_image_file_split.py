@@ -38,4 +38,4 @@ def test_a_platform_name_may_be_nested_under_its_image_but_not_contain_shell_cha
         [artifact("widget", "r.example/widget"), artifact("widget/linux", "r.example/widget")]
     )
     misleading = artifact("widget/$(id)", "r.example/widget")
-    assert answer(check_artifact_names, [misleading]) == "request.name_character"
+    assert answer(check_artifact_names, [misleading]) == "request.file_name character"

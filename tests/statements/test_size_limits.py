@@ -41,7 +41,7 @@ def test_a_request_is_refused_if_its_outcome_would_exceed_the_status_file_limit(
     org.release()
     fullest = int(mib * MIB) - request_bytes(org.draft("rita", action, version))
     pretend_size(org, fullest + 1)
-    assert asks(org, "rita", action, version) == "request.no_room"
+    assert asks(org, "rita", action, version) == "status.full request"
     pretend_size(org, fullest)
     assert org.ceremony_state_of(org.release(version, action)).is_committed
     assert org.state.status_bytes == mib * MIB
@@ -54,7 +54,7 @@ def test_a_commit_that_fills_the_status_file_ends_open_release_requests_but_not_
     waiting, revocation = org.submit_request(version="2.0"), org.submit_request(action="revoke")
     org.release("3.0")
     assert org.ceremony_state_of(waiting).ending is EndReason.NO_ROOM
-    assert approves(org, waiting, "alice") == "ceremony.no_room"
+    assert approves(org, waiting, "alice") == "status.full ceremony"
     assert org.ceremony_state_of(org.approve(revocation)).is_committed
 
 
@@ -68,7 +68,7 @@ def test_revocations_have_a_quota_that_only_a_new_policy_restores() -> None:
     org.release("1", "revoke")
     assert org.ceremony_state_of(waiting).ending is EndReason.NO_ROOM
     assert read_snapshot(write_snapshot(org.state), org.store).revocation_bytes == MIB
-    assert asks(org, "rita", "revoke", "3") == "request.revocation_quota"
+    assert asks(org, "rita", "revoke", "3") == "request.quota revocations"
     assert getattr(find_size_warning(org.state), "code", None) == "status.revocations_refused"
     assert asks(org, "rita", "hold", "3") == OK
     org.change(expires=org.now + 400 * DAY)
@@ -122,8 +122,8 @@ def test_a_full_status_file_refuses_a_larger_policy_but_never_a_renewal_or_a_new
     org = InMemoryOrg()
     pretend_size(org, int(mib * MIB))
     newcomers = tuple(signer(f"newcomer{number}", "engineering") for number in range(10))
-    assert attempt(org, org.change, signers=(*POLICY.signers, *newcomers)) == "proposal.no_room"
-    assert attempt(org, org.change, root=ROOT) == "proposal.no_room"
+    assert attempt(org, org.change, signers=(*POLICY.signers, *newcomers)) == "status.full proposal"
+    assert attempt(org, org.change, root=ROOT) == "status.full proposal"
     org.change("alice bob carol", expires=org.now + 400 * DAY)
     org.change(log=witnessed_log(origin="acme/2"))
     assert attempt(org, org.change, root=ROOT) == OK
@@ -146,7 +146,7 @@ def test_a_flood_of_rejections_leaves_room_for_the_quorum_and_for_a_veto(
     asked = org.submit_request()
     engineers = (f"engineer{number}" for number in range(15))
     answers = [sends(org, rejection(name, asked, org.now, "engineering"), key(name)) for name in engineers]
-    assert (answers[:3], answers[-1]) == ([OK] * 3, "decision.no_room")
+    assert (answers[:3], answers[-1]) == ([OK] * 3, "ceremony.full bundle_size")
     org.approve(asked, "alice", "engineering")
     if ending is EndReason.COMMITTED:
         org.approve(asked, "bob", "engineering")
@@ -160,7 +160,7 @@ def test_the_roots_count_toward_the_size_of_a_bundle(monkeypatch: pytest.MonkeyP
     asked = org.submit_request()
     monkeypatch.setattr(admission, "MAX_DOCUMENT_BYTES", org.state.policy_bytes + 10_000)
     assert asks(org, version="2.0") == "request.too_large"
-    assert approves(org, asked, "alice") == "decision.no_room"
+    assert approves(org, asked, "alice") == "ceremony.full bundle_size"
 
 
 def test_a_log_change_is_classified_as_planned_only_with_a_new_origin_and_the_same_key() -> None:

@@ -101,8 +101,8 @@ def test_require_timestamp_accepts_only_a_timestamp_of_this_commit_by_the_pinned
         )
     later = commit.at.replace(hour=23, minute=30, second=0, microsecond=0)
     for token, expected in (
-        (other.token(commit.data, later), (3, "timestamp.authority")),
-        (clock.token(b"another commit", later), (3, "timestamp.imprint")),
+        (other.token(commit.data, later), (3, "timestamp.invalid authority")),
+        (clock.token(b"another commit", later), (3, "timestamp.invalid imprint")),
         (clock.token(commit.data, later, timedelta(minutes=1)), (0, None)),
     ):
         here.put(ANSWER, der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token))

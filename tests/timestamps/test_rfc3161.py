@@ -60,7 +60,7 @@ def proved(world: Authorities, token: bytes, nonce: int | None = None) -> dateti
     try:
         return open_timestamp_response(answer, MESSAGE, world.lying.root.certificate, nonce=nonce).latest
     except UserFacingError as error:
-        return error.code
+        return error.code_and_cause
 
 
 def test_a_response_from_a_real_timestamp_authority_verifies_with_its_certificate_chain(
@@ -83,7 +83,7 @@ def test_an_intermediate_certificate_is_used_only_if_the_token_includes_it(
     token = world.lying.sign(tst_info(MESSAGE, AT), "-certfile", middle.pem, signer=signer)
     assert proved(world, token) == AT
     alone = world.lying.sign(tst_info(MESSAGE, AT), signer=signer)
-    assert proved(world, alone) == "timestamp.authority"
+    assert proved(world, alone) == "timestamp.invalid authority"
 
 
 @pytest.mark.parametrize(
@@ -167,43 +167,46 @@ def roundabout(w: Authorities) -> bytes:
 
 
 BAD: dict[str, tuple[Bad, str]] = {
-    "nothing": (lambda _: b"", "timestamp.malformed"),
-    "no DER": (lambda _: b"\xff" * 64, "timestamp.malformed"),
-    "another document": (lambda w: w.lying.root.pem.read_bytes(), "timestamp.malformed"),
-    "cut short": (lambda w: good(w)[:-1], "timestamp.malformed"),
-    "trailing byte": (lambda w: good(w) + b"\0", "timestamp.malformed"),
-    "too large": (told(nonce=256**MAX_RESPONSE_BYTES), "timestamp.malformed"),
-    "other bytes": (lambda w: w.lying.token(b"another approval", AT), "timestamp.imprint"),
-    "another hash function": (told(algorithm=SHA512), "timestamp.algorithm"),
+    "nothing": (lambda _: b"", "timestamp.invalid malformed"),
+    "no DER": (lambda _: b"\xff" * 64, "timestamp.invalid malformed"),
+    "another document": (lambda w: w.lying.root.pem.read_bytes(), "timestamp.invalid malformed"),
+    "cut short": (lambda w: good(w)[:-1], "timestamp.invalid malformed"),
+    "trailing byte": (lambda w: good(w) + b"\0", "timestamp.invalid malformed"),
+    "too large": (told(nonce=256**MAX_RESPONSE_BYTES), "timestamp.invalid malformed"),
+    "other bytes": (lambda w: w.lying.token(b"another approval", AT), "timestamp.invalid imprint"),
+    "another hash function": (told(algorithm=SHA512), "timestamp.invalid algorithm"),
     "signed over SHA-1": (
         lambda w: w.lying.sign(tst_info(MESSAGE, AT), "-md", "sha1"),
-        "timestamp.algorithm",
+        "timestamp.invalid algorithm",
     ),
-    "no time": (timed(b"20261320140001Z"), "timestamp.malformed"),
-    "local time": (timed(b"20261120140001"), "timestamp.malformed"),
-    "time with zeros at its end": (timed(b"20261120140001.250Z"), "timestamp.malformed"),
-    "finer than microseconds": (timed(b"20261120140001.1234567Z"), "timestamp.malformed"),
-    "hardly accurate": (told(accuracy=timedelta(hours=1, seconds=1)), "timestamp.malformed"),
-    "accurate to ages": (told(accuracy=timedelta(days=10**8)), "timestamp.malformed"),
-    "nine certificates": (crowded, "timestamp.malformed"),
-    "unreadable names": (changed(b"lying-tsa", b"\xff" * 9), "timestamp.authority"),
-    "two signatures": (two_signers, "timestamp.malformed"),
-    "no signature": (by_nobody, "timestamp.malformed"),
+    "no time": (timed(b"20261320140001Z"), "timestamp.invalid malformed"),
+    "local time": (timed(b"20261120140001"), "timestamp.invalid malformed"),
+    "time with zeros at its end": (timed(b"20261120140001.250Z"), "timestamp.invalid malformed"),
+    "finer than microseconds": (timed(b"20261120140001.1234567Z"), "timestamp.invalid malformed"),
+    "hardly accurate": (told(accuracy=timedelta(hours=1, seconds=1)), "timestamp.invalid malformed"),
+    "accurate to ages": (told(accuracy=timedelta(days=10**8)), "timestamp.invalid malformed"),
+    "nine certificates": (crowded, "timestamp.invalid malformed"),
+    "unreadable names": (changed(b"lying-tsa", b"\xff" * 9), "timestamp.invalid authority"),
+    "two signatures": (two_signers, "timestamp.invalid malformed"),
+    "no signature": (by_nobody, "timestamp.invalid malformed"),
     "without certificates": (
         lambda w: w.lying.sign(tst_info(MESSAGE, AT), "-nocerts"),
-        "timestamp.authority",
+        "timestamp.invalid authority",
     ),
-    "by another authority of the same name": (lambda w: w.other.token(MESSAGE, AT), "timestamp.authority"),
-    "a path that is too long": (roundabout, "timestamp.authority"),
-    "certificate expired by then": (by("old", until=AT - timedelta(seconds=1)), "timestamp.expired"),
-    "certificate not valid yet": (by("young", since=AT + timedelta(seconds=1)), "timestamp.expired"),
-    "certificate for anything": (by("plain", timestamps=False), "timestamp.purpose"),
-    "purpose not critical": (by("meek", critical=False), "timestamp.purpose"),
+    "by another authority of the same name": (
+        lambda w: w.other.token(MESSAGE, AT),
+        "timestamp.invalid authority",
+    ),
+    "a path that is too long": (roundabout, "timestamp.invalid authority"),
+    "certificate expired by then": (by("old", until=AT - timedelta(seconds=1)), "timestamp.invalid expired"),
+    "certificate not valid yet": (by("young", since=AT + timedelta(seconds=1)), "timestamp.invalid expired"),
+    "certificate for anything": (by("plain", timestamps=False), "timestamp.invalid purpose"),
+    "purpose not critical": (by("meek", critical=False), "timestamp.invalid purpose"),
     "certificate for more than timestamps": (
         by("busy", also=[ExtendedKeyUsageOID.CODE_SIGNING]),
-        "timestamp.purpose",
+        "timestamp.invalid purpose",
     ),
-    "another time": (changed(b"20261120140001.25Z", b"20251120140001.25Z"), "timestamp.signature"),
+    "another time": (changed(b"20261120140001.25Z", b"20251120140001.25Z"), "timestamp.invalid signature"),
     "issued by what is no authority": (
         lambda w: w.lying.sign(
             tst_info(MESSAGE, AT),
@@ -211,7 +214,7 @@ BAD: dict[str, tuple[Bad, str]] = {
             w.lying.signer.pem,
             signer=certify(w.directory, "leaf", w.lying.signer),
         ),
-        "timestamp.signature",
+        "timestamp.invalid signature",
     ),
 }  # fmt: skip
 
@@ -239,14 +242,16 @@ def test_a_negative_serial_number_is_refused_without_a_librarys_warning(world: A
     serial = number.to_bytes(number.bit_length() // 8 + 1)
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        assert proved(world, good(world).replace(serial, b"\x80" + serial[1:])) == "timestamp.malformed"
+        assert (
+            proved(world, good(world).replace(serial, b"\x80" + serial[1:])) == "timestamp.invalid malformed"
+        )
     assert not said
 
 
 def test_a_response_with_a_wrong_or_missing_nonce_is_refused(world: Authorities) -> None:
     answer = told(nonce=NONCE)(world)
     assert proved(world, answer, NONCE) == AT
-    assert proved(world, answer, NONCE + 1) == proved(world, good(world), NONCE) == "timestamp.nonce"
+    assert proved(world, answer, NONCE + 1) == proved(world, good(world), NONCE) == "timestamp.invalid nonce"
 
 
 def test_a_rejection_by_the_timestamp_authority_is_reported(world: Authorities) -> None:

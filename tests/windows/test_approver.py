@@ -170,7 +170,9 @@ def test_artifacts_that_are_named_like_programs_never_run(org: ProcessOrg) -> No
             shutil.copy(bob / "planted.exe", org.computer(machine) / name)
     org.run("alice", f"request widget@5.0 {' '.join(names)} --no-approve --yes")
 
-    assert "[review.diff]" in org.run("bob", "review widget@5.0 --source HEAD", exit_code=3).text
+    text = org.run("bob", "review widget@5.0 --source HEAD", exit_code=3).text
+    assert "[service.failed]" in text
+    assert "The diff could not be generated" in text
     org.environment = {"EDITOR": "editor", "PAGER": "less"}
     try:
         assert org.run("bob", "policy edit", exit_code=2).text.count("[usage.editor]")

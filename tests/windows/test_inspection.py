@@ -136,7 +136,7 @@ result = inspect(InspectionInput.read(FieldReader(json.load(sys.stdin))))
 print(*(finding.code for finding in result.findings))
 """
     assert run_script(wine, script, tmp_path, sample().to_json()).split() == [
-        "add_on.failed",
+        "service.failed",
         "inspector-failed",
     ]
     assert not (tmp_path / "ran").exists()

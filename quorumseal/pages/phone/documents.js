@@ -108,7 +108,7 @@ async function openTask(answer, digest, name) {
   const reader = policy.signers.find(signer => signer.name == name)
   const key = reader?.keys.find(({scheme, application}) => scheme == PASSKEY && application == location.origin)
   const rule = policy.rules.find(({action, products}) => action == request.action && products.includes(request.product))
-  if (!key || !rule) throw new UserFacingError(ERROR_MESSAGES['phone.not_asked'])
+  if (!key || !rule) throw new UserFacingError(ERROR_MESSAGES['phone.no_request'])
 
   const sent = new Map(answer.decisions.map(envelope => [envelope?.payload, envelope]))
   const opened = await Promise.all([...sent.values()].map(envelope => openDecision(answer, envelope, digest, policy).catch(() => null)))
@@ -141,18 +141,18 @@ const COORDINATOR_HOST = new URL(COORDINATOR).host
 const INVITE_AGAIN = 'Ask the person who invited you for a new link.'
 /** The messages for error codes. The coordinator sends only a code, so it cannot put its own text on this page. */
 const ERROR_MESSAGES = {
-  'phone.not_asked': 'This link does not lead to a request for your passkey. Open the link in your most recent notification.',
-  'phone.too_large': 'The coordinator refused this message because it is too large, so nothing was recorded. Ask a colleague to decide on a computer.',
+  'phone.no_request': 'This link does not lead to a request for your passkey. Open the link in your most recent notification.',
+  'statement.too_large': 'The coordinator refused this message because it is too large, so nothing was recorded. Ask a colleague to decide on a computer.',
   'ceremony.ended': 'This request has already ended, so your decision was not recorded.',
   'ceremony.expired': 'This request has expired, so your decision was not recorded.',
   'decision.repeated': 'You have already approved this request.',
   'decision.final': 'You have already rejected this request, and a rejection cannot be undone.',
-  'decision.no_role': 'You do not have a role that can approve or reject this request.',
+  'decision.not_allowed no_role': 'You do not have a role that can approve or reject this request.',
   'statement.time': 'This device’s clock is ahead. Correct the time, and try again.',
   'invitation.used': 'This link has already been used. If you did not use it, tell the person who invited you immediately.',
   'invitation.expired': `This link has expired. ${INVITE_AGAIN}`,
-  'invitation.withdrawn': `This link was withdrawn or replaced. ${INVITE_AGAIN}`,
-  'enrollment.voucher': `The coordinator does not recognize this link. ${INVITE_AGAIN}`,
+  'invitation.expired withdrawn': `This link was withdrawn or replaced. ${INVITE_AGAIN}`,
+  'enrollment.unauthorized': `The coordinator does not recognize this link. ${INVITE_AGAIN}`,
 }
 
 async function callCoordinator(path, body) {
@@ -168,6 +168,7 @@ async function callCoordinator(path, body) {
   if (!answer || answer.status >= 500) {
     throw new NoResponseError(`${COORDINATOR_HOST} is not responding. Connect to your organization’s network, and try again.`)
   }
-  const code = fits(json?.code, /^[a-z_]{1,16}\.[a-z_]{1,16}$/) ? json.code : 'no.reason'
-  throw new UserFacingError(ERROR_MESSAGES[code] ?? `${COORDINATOR_HOST} returned an error (${code}). Tell your colleagues.`)
+  const code = fits(json?.code, /^[a-z_]{1,16}\.[a-z_]{1,16}$/) ? json.code : 'coordinator.refused'
+  const error = fits(json?.cause, /^[a-z_]{1,16}$/) ? `${code} ${json.cause}` : code
+  throw new UserFacingError(ERROR_MESSAGES[error] ?? ERROR_MESSAGES[code] ?? `${COORDINATOR_HOST} returned an error (${error}). Tell your colleagues.`)
 }

@@ -76,7 +76,7 @@ def unpacking(source: IO[bytes]) -> Iterator[ArchiveReader]:
             child.kill()
 
 
-def invalid_archive_error(reason: str, code: str = "sign.archive") -> UserFacingError:
+def invalid_archive_error(reason: str, code: str = "sign.input") -> UserFacingError:
     """Return the error for an invalid input archive, with an example of how to create a valid archive."""
     next_step = "Send the bundle first, then status.json, and then all files of the release. For example:"
     command = "COPYFILE_DISABLE=1 tar -cf - PRODUCT@VERSION.quorumseal.json status.json -C dist ."

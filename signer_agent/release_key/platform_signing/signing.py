@@ -72,13 +72,13 @@ def sign_platform_files(
         sign_request = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
         ceremony = open_sign_request(sign_request, directory, key.public, at=clock())
         request = ceremony.request
-        require(request.signed_at >= since, "sign.too_old")
+        require(request.signed_at >= since, "release_key.outdated", cause="too_old")
         release = f"{request.product}@{request.version}"
         metadata_names = [release + SUFFIX, release + COPIES_SUFFIX]
         check_names([*metadata_names, *(subject.name for subject in files_in(request.artifacts))])
         images = [image.pinned for image in published_images(request, ceremony.policy)]
         are_pinned = all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images)
-        require(are_pinned, "sign.image")
+        require(are_pinned, "sign.input", cause="image")
         copies = _extract_approved_files(incoming, request, Path(scratch))
         # Verify again, because a caller could delay the upload until after the release has been revoked.
         open_sign_request(sign_request, directory, key.public, at=clock())

@@ -79,7 +79,7 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
         check_holder_options(names, needed, one_administrator, state.policy)
         if context.name not in config.root:
             reason = "Only a policy administrator can propose a release key"
-            raise UserFacingError("proposal.not_yours", reason, f"Ask {all_of(config.root, 'or')}.")
+            raise UserFacingError("proposal.not_allowed", reason, f"Ask {all_of(config.root, 'or')}.")
         if former and (left := _products_of(former.key, state.policy) - products):
             reason = f"There can be only one threshold key, and the current key signs {all_of(left)}"
             raise UserFacingError("usage.arguments", reason, f"Use a key on a signing host for {product}.")
@@ -130,7 +130,7 @@ def _request_key(context: AgentContext, request: KeyGenerationRequest) -> Thresh
             ):
                 return read_threshold_key(response)
         except QuorumsealError as error:
-            if error.code != "add_on.holders":
+            if error.code != "service.holders":
                 raise
             named = ((fault, error.facts.get(fault)) for fault in HolderFailure)
             faults = {name: fault for fault, names in named if isinstance(names, tuple) for name in names}

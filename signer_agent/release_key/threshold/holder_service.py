@@ -57,7 +57,7 @@ def hold(context: AgentContext, stop: threading.Event, warn: Callable[[str], Non
                     stop.wait(pause)  # A coordinator that responds instantly must not cause a busy loop.
         except QuorumsealError as failure:
             # The agent's main loop already reports problems with the connection to the coordinator.
-            if not failure.code.startswith(("coordinator.", "caller.", "add_on.")):
+            if not failure.code.startswith(("coordinator.", "caller.", "service.")):
                 warn(_explain(failure))
         except Exception as error:
             warn(f"Your share of the release key cannot be used because of an error: {type(error).__name__}.")

@@ -59,7 +59,13 @@ def run(options: Options) -> int:
         if holders is None:
             reason = "The policy has no threshold release key, so there is nothing to reshare"
             command = "quorumseal release-key create --help"
-            raise UserFacingError("shares.none", reason, "To learn how to create one, run:", command=command)
+            raise UserFacingError(
+                "shares.unusable",
+                reason,
+                "To learn how to create one, run:",
+                cause="missing",
+                command=command,
+            )
         if options.holders or options.threshold is not None or options.one_administrator:
             edit_options = PolicyEditOptions(
                 holders=_changed(holders, options, state.policy), is_unattended=options.yes
@@ -102,7 +108,10 @@ def _agree(
     if record is None or not is_in_use(record, policy):
         reason = "This computer has no share of the release key"
         raise UserFacingError(
-            "shares.none", reason, 'Run "quorumseal agent run" to receive your share, if any.'
+            "shares.unusable",
+            reason,
+            'Run "quorumseal agent run" to receive your share, if any.',
+            cause="missing",
         )
     if matches_policy(record.plan, policy):
         return None
@@ -110,7 +119,13 @@ def _agree(
     if len(departed) >= old_threshold:
         reason = f"Former holders ({all_of(departed)}) have enough old shares of this key to sign together"
         command = "quorumseal release-key create --help"
-        raise UserFacingError("shares.spent", reason, "Create a new key. For help, run:", command=command)
+        raise UserFacingError(
+            "shares.unusable",
+            reason,
+            "Create a new key. For help, run:",
+            cause="former_holders",
+            command=command,
+        )
     if not storage.has_agreed(policy, record):
         before, after = {*record.plan.holders}, {*list_holders(policy, holders.names)}
         screen.say(Severity.WAITING, f"Reshare the release key? Afterward, {holders_text(holders)}.")
@@ -128,7 +143,7 @@ def _agree(
             screen.say(Severity.WARNING, text, indent=GAP)
         if not yes and not is_confirmed("agree to the reshare"):
             reason = "Canceled. Your agreement was not recorded"
-            raise UserFacingError("dialogue.declined", reason, "To agree, run the command again.")
+            raise UserFacingError("prompt.declined", reason, "To agree, run the command again.")
         storage.agree(policy, record)
     return record.plan.needed
 

@@ -67,7 +67,7 @@ def test_a_call_without_a_message_is_refused_as_malformed(grpc_org: GrpcOrg) -> 
 
 
 @pytest.mark.parametrize(
-    ("method", "code"), [("SubmitStatement", "coordinator.not_founded"), ("SubmitCosignature", "log.proof")]
+    ("method", "code"), [("SubmitStatement", "coordinator.not_set_up"), ("SubmitCosignature", "log.proof")]
 )
 def test_an_initial_signer_cannot_write_to_the_log_before_the_organization_is_created(
     without_log: GrpcOrg, method: str, code: str
@@ -86,7 +86,7 @@ def test_an_initial_signer_cannot_write_to_the_log_before_the_organization_is_cr
 
 def test_no_ci_job_is_admitted_before_the_organization_is_created(without_log: GrpcOrg) -> None:
     admit = without_log.job_admission = AsyncMock()
-    assert error_of(call_raw_rpc, without_log, "RequestReleaseForJob", b"").code == "job.closed"
+    assert error_of(call_raw_rpc, without_log, "RequestReleaseForJob", b"").code == "job.disabled"
     admit.assert_not_called()
 
 

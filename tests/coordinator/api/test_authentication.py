@@ -16,7 +16,7 @@ from tests.kernel.results import OK, answer
 @pytest.mark.slow
 def test_every_rpc_requires_a_token_and_an_invitation_token_allows_only_enrollment(grpc_org: GrpcOrg) -> None:
     codes = {method: error_of(call_raw_rpc, grpc_org, method, b"", ()).code for method in METHODS}
-    assert codes == dict.fromkeys(METHODS, "caller.token") | {"RequestReleaseForJob": "job.closed"}
+    assert codes == dict.fromkeys(METHODS, "caller.token") | {"RequestReleaseForJob": "job.disabled"}
     token = ((AUTH_HEADER, str(AuthToken.make("acme", grpc_org.invite("erin").key, at=now()))),)
     others = [
         method for method in METHODS if method not in ("GetInvitation", "Enroll", "RequestReleaseForJob")
@@ -24,7 +24,7 @@ def test_every_rpc_requires_a_token_and_an_invitation_token_allows_only_enrollme
     assert {error_of(call_raw_rpc, grpc_org, other, b"", token).code for other in others} == {
         "caller.not_allowed"
     }
-    assert error_of(call_raw_rpc, grpc_org, "RequestReleaseForJob", b"", token).code == "job.closed"
+    assert error_of(call_raw_rpc, grpc_org, "RequestReleaseForJob", b"", token).code == "job.disabled"
 
 
 def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(grpc_org: GrpcOrg) -> None:

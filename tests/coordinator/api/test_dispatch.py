@@ -76,7 +76,7 @@ def test_corrupted_messages_cause_no_internal_error_or_log_entry_in_any_rpc(grpc
         try:
             call_raw_rpc(grpc_org, method, bytes(damaged))
         except QuorumsealError as error:
-            assert error.code not in ("", "coordinator.defect"), method  # noqa: PT017 - some are answered
+            assert error.code not in ("", "coordinator.internal_error"), method  # noqa: PT017 - some are answered
     assert grpc_org.state.size == size
 
 
@@ -95,7 +95,7 @@ def test_internal_errors_reveal_no_details_and_the_application_log_omits_request
     assert "hunter2" not in repr(vars(caplog.records[0]))
     monkeypatch.setattr(grpc_org.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
     error = error_of(grpc_org.link("dan").read_log, None, 0)
-    assert (error.code, error.facts) == ("coordinator.defect", {})
+    assert (error.code, error.facts) == ("coordinator.internal_error", {})
 
 
 @pytest.mark.slow

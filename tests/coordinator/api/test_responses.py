@@ -72,15 +72,15 @@ def test_an_error_has_a_status_that_matches_its_code_and_message(grpc_org: GrpcO
 @pytest.mark.parametrize(
     ("status", "codes"),
     [
-        ("INVALID_ARGUMENT", "format.malformed attachment.missing statement.signature"),
+        ("INVALID_ARGUMENT", "format.malformed attachment.mismatch statement.signature"),
         ("UNAUTHENTICATED", "caller.unknown invitation.unknown job.token"),
-        ("PERMISSION_DENIED", "request.not_allowed key.blocked decision.no_role"),
+        ("PERMISSION_DENIED", "request.not_allowed key.blocked decision.not_allowed"),
         ("NOT_FOUND", "release.unknown ceremony.unknown bundle.missing storage.missing"),
         ("ALREADY_EXISTS", "request.open_exists decision.repeated key.taken"),
-        ("RESOURCE_EXHAUSTED", "limit.size attachment.quota request.too_often"),
+        ("RESOURCE_EXHAUSTED", "limit.size statement.quota request.quota"),
         ("FAILED_PRECONDITION", "request.expired ceremony.vetoed statement.policy caller.version"),
         ("UNAVAILABLE", "coordinator.standby log.restored"),
-        ("INTERNAL", "coordinator.defect"),
+        ("INTERNAL", "coordinator.internal_error"),
     ],
 )
 def test_error_codes_map_to_standard_statuses(status: str, codes: str) -> None:

@@ -22,7 +22,7 @@ def test_only_members_reach_a_service_and_only_with_small_messages(grpc_org: Grp
     grpc_org.handlers["echo"] = lambda call: call.caller.encode() + call.message
     assert grpc_org.link("bob").call_add_on("echo", b"!") == b"bob!"
     assert error_of(grpc_org.link("mallory").call_add_on, "echo", b"").code == "caller.unknown"
-    assert error_of(grpc_org.link("bob").call_add_on, "other", b"").code == "add_on.unknown"
+    assert error_of(grpc_org.link("bob").call_add_on, "other", b"").code == "service.unknown"
     assert error_of(grpc_org.link("bob").call_add_on, "echo", bytes(1 << 20)).code == "limit.size"
 
 

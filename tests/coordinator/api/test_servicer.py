@@ -64,11 +64,11 @@ HALVES = attached(MAX_ATTACHED_BYTES // 2), attached(MAX_ATTACHED_BYTES // 2 + 1
 @pytest.mark.parametrize(
     ("reason", "files", "sent", "code"),
     [
-        (REASON, (), (), "attachment.missing"),
-        (REASON, (), (OTHER,), "attachment.unnamed"),
-        (REASON, (), (REASON, OTHER), "attachment.unnamed"),
-        (LONG, (), (LONG,), "attachment.too_large"),
-        (REASON, HALVES, (REASON, *HALVES), "attachment.too_large"),
+        (REASON, (), (), "attachment.mismatch missing"),
+        (REASON, (), (OTHER,), "attachment.mismatch unlisted"),
+        (REASON, (), (REASON, OTHER), "attachment.mismatch unlisted"),
+        (LONG, (), (LONG,), "statement.too_large attachments"),
+        (REASON, HALVES, (REASON, *HALVES), "statement.too_large attachments"),
     ],
 )
 def test_a_statement_with_the_wrong_attachments_is_refused_and_nothing_is_stored(
@@ -79,7 +79,7 @@ def test_a_statement_with_the_wrong_attachments_is_refused_and_nothing_is_stored
     code: str,
 ) -> None:
     rita, draft = grpc_org.link("rita"), grpc_org.draft(reason=reason.digest, evidence=evidence(*files))
-    assert error_of(rita.submit, sign(draft, "rita"), sent).code == code
+    assert error_of(rita.submit, sign(draft, "rita"), sent).code_and_cause == code
     assert not grpc_org.state.open_ceremonies
     assert not rita.get_attachments([attachment.digest for attachment in sent])
 
@@ -104,7 +104,7 @@ def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Pa
 
         ask("1", "carol")
         ask("2", "carol")
-        assert error_of(ask, "3", "carol").code == "attachment.quota"
+        assert error_of(ask, "3", "carol").code_and_cause == "statement.quota attachments"
         ask("3", "rita")
         asked, notes = (
             [*grpc_org.state.open_ceremonies.values()][-1].request,

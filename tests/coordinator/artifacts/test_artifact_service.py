@@ -98,12 +98,13 @@ def test_an_auditor_can_neither_download_nor_upload(org: GrpcOrg) -> None:
 
 def test_only_the_files_of_a_live_release_request_are_accepted(org: GrpcOrg) -> None:
     asked = request_files(org, b"good")
-    assert upload(org, asked, b"other") == "storage.unnamed"
+    assert upload(org, asked, b"other") == "storage.refused unlisted"
     cancel(org, asked)
-    assert upload(org, asked, b"good") == "storage.ended"
+    assert upload(org, asked, b"good") == "storage.refused ended"
     org.approve(request_files(org, b"good", version="2.0"))
     assert (
-        upload(org, request_files(org, b"good", version="2.0", action="revoke"), b"good") == "storage.unnamed"
+        upload(org, request_files(org, b"good", version="2.0", action="revoke"), b"good")
+        == "storage.refused unlisted"
     )
     assert bytes_on_disk(org) == 0
 
@@ -113,7 +114,7 @@ def test_only_the_files_of_a_live_release_request_are_accepted(org: GrpcOrg) -> 
     [
         ("", ["format.malformed"] * 2),
         ("sha256:" + "../../database".rjust(64, "/"), ["format.malformed"] * 2),
-        ("sha256:" + b"/etc/passwd".ljust(32, b"/").hex(), ["storage.unnamed", "storage.missing"]),
+        ("sha256:" + b"/etc/passwd".ljust(32, b"/").hex(), ["storage.refused unlisted", "storage.missing"]),
     ],
 )
 def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: list[str]) -> None:
@@ -125,7 +126,7 @@ def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: l
         error_of(call_raw_rpc, org, method, message.SerializeToString(), token_of("rita"))
         for method, message in calls.items()
     ]
-    assert [error.code for error in errors] == codes
+    assert [error.code_and_cause for error in errors] == codes
     assert bytes_on_disk(org) == 0
 
 
@@ -133,8 +134,8 @@ def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: l
     ("size", "data", "code"),
     [
         (4, b"evil", "storage.wrong_upload"),
-        (2, b"good", "storage.file_size"),
-        (MAX_FILE_BYTES + 1, b"good", "storage.file_size"),
+        (2, b"good", "storage.no_room file_size"),
+        (MAX_FILE_BYTES + 1, b"good", "storage.no_room file_size"),
         (len(LARGE), LARGE, "limit.size"),
     ],
     ids=["wrong bytes", "more than announced", "huge file", "huge chunk"],
@@ -171,7 +172,7 @@ def test_a_release_has_a_size_limit(org: GrpcOrg) -> None:
     assert [upload(org, asked, file) for file in (FIRST, SECOND, THIRD)] == [
         None,
         None,
-        "storage.release_size",
+        "storage.no_room release_size",
     ]
 
 
@@ -182,7 +183,7 @@ def test_the_quota_counts_stored_and_partial_files_across_restarts(org: GrpcOrg)
     upload(org, first, FIRST)
     begin(org, second, SECOND)
     restart(org)
-    assert upload(org, third, THIRD) == "storage.quota"
+    assert upload(org, third, THIRD) == "storage.no_room quota"
     assert upload(org, request_files(org, LARGE, by="dan"), LARGE, by="dan") is None
     org.approve(first)
     assert upload(org, third, THIRD) is None
@@ -215,7 +216,7 @@ def test_an_accomplice_cannot_keep_more_than_their_own_quota_stored(org: GrpcOrg
 def test_uploads_stop_before_the_disk_is_full_and_a_revocation_still_works(org: GrpcOrg) -> None:
     upload(org, org.approve(request_files(org, b"good")), b"good")
     restart(org, min_free_mib=shutil.disk_usage(org.artifact_directory).total // MIB)
-    assert upload(org, request_files(org, FIRST, version="2.0"), FIRST) == "storage.full"
+    assert upload(org, request_files(org, FIRST, version="2.0"), FIRST) == "storage.no_room disk"
     assert bytes_on_disk(org) == len(b"good")
     revocation = org.approve(request_files(org, b"good", action="revoke"))
     with org.storage.reading() as history:
@@ -277,7 +278,7 @@ def test_files_of_a_release_past_its_retention_cannot_be_uploaded_again(org: Grp
         releases.append(org.approve(request_files(org, version.encode(), version=version)))
         org.witness()
     assert [upload(org, asked, asked.version.encode()) for asked in releases] == [
-        "storage.expired",
+        "storage.refused expired",
         None,
         None,
     ]
@@ -322,7 +323,7 @@ def upload_list(org: GrpcOrg, content: bytes, by: str = "alice") -> str | None:
 
 
 def test_only_an_administrator_uploads_a_shipped_list_and_only_if_a_policy_names_it(org: GrpcOrg) -> None:
-    assert upload_list(org, LARGE) == "storage.unnamed"
+    assert upload_list(org, LARGE) == "storage.refused unlisted"
     propose_list(org, LARGE)
     assert upload_list(org, LARGE, by="dan") == "storage.not_allowed"
     propose_list(org, huge := bytes(MAX_SHIPPED_BYTES + 1))

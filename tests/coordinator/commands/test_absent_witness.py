@@ -240,7 +240,7 @@ def test_a_status_file_ahead_of_the_database_stops_the_coordinator_until_entries
 
     # Neither a restart nor an older status file clears the error.
     assert run_operator_command("coordinator restore stale.json", exit_code=3).code == "backup.behind_status"
-    with refuses("log.rewound"), running(settings()):
+    with refuses("log.rolled_back"), running(settings()):
         pass
     assert "a published status file contains" in run_operator_command("doctor", exit_code=3).text
 

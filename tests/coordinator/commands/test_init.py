@@ -103,9 +103,9 @@ def test_a_failed_init_leaves_an_existing_directory_unchanged() -> None:
 def test_init_refuses_to_overwrite_an_existing_data_directory() -> None:
     set_up()
     before = files()
-    assert run_operator_command(INIT, exit_code=2).code == "usage.exists"
+    assert run_operator_command(INIT, exit_code=2).code_and_cause == "usage.file exists"
     (DIRECTORY / "coordinator.toml").unlink()
-    assert run_operator_command(INIT, exit_code=2).code == "usage.exists"
+    assert run_operator_command(INIT, exit_code=2).code_and_cause == "usage.file exists"
     assert files().items() < before.items()
     assert len(files()) == len(before) - 1
 
@@ -113,8 +113,10 @@ def test_init_refuses_to_overwrite_an_existing_data_directory() -> None:
 def test_init_refuses_a_database_that_another_coordinator_uses(database_url: str) -> None:
     set_up(f"--database {database_url}")
     assert (
-        run_operator_command(f"{INIT} --database {database_url} --data-dir second", exit_code=2).code
-        == "usage.exists"
+        run_operator_command(
+            f"{INIT} --database {database_url} --data-dir second", exit_code=2
+        ).code_and_cause
+        == "usage.file exists"
     )
     assert os.listdir() == [DIRECTORY.name]  # noqa: PTH208
 

@@ -59,9 +59,9 @@ def take_another_key(_: InMemoryOrg) -> None:
 @pytest.mark.parametrize(
     ("mishap", "code", "helps"),
     [
-        (go_on_without_the_database, "log.rewound", "restore FILE"),
-        (lambda _: DATABASE.unlink(), "coordinator.no_database", "restore FILE"),
-        (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
+        (go_on_without_the_database, "log.rolled_back", "restore FILE"),
+        (lambda _: DATABASE.unlink(), "coordinator.needs_restore no_database", "restore FILE"),
+        (lambda _: execute("DROP TABLE papers"), "coordinator.needs_restore incomplete", "restore FILE"),
         (lambda _: take_database_of("other"), "coordinator.other_organization", ""),
         (lambda _: (DIRECTORY / "log.key").unlink(), "usage.settings", "restore FILE status.json --new-log"),
         (take_another_key, "coordinator.log_key", "restore FILE status.json --new-log"),
@@ -73,7 +73,7 @@ def test_startup_refuses_an_unusable_database_and_suggests_the_command_that_fixe
     mishap(set_up_with_log())
     with pytest.raises(UserFacingError) as refused, running(settings()):
         pass
-    assert refused.value.code == code
+    assert refused.value.code_and_cause == code
     command = settings().directory.complete(refused.value).command
     assert command == (helps and f"quorumseal coordinator {helps} --data-dir {DIRECTORY}")
 
@@ -82,8 +82,8 @@ def test_restoring_a_backup_behind_the_high_water_mark_requires_a_log_export(dat
     org = set_up_with_log(f"--database {database_url}")
     run_operator_command("coordinator backup monday")
     go_on_without_the_database(org)
-    assert run_operator_command("coordinator restore monday", exit_code=3).code == "log.rewound"
-    assert run_operator_command("coordinator restore first.transfer", exit_code=3).code == "log.rewound"
+    assert run_operator_command("coordinator restore monday", exit_code=3).code == "log.rolled_back"
+    assert run_operator_command("coordinator restore first.transfer", exit_code=3).code == "log.rolled_back"
     restored = run_operator_command(
         f"coordinator restore first.transfer {copy_log(org, 'copy')} monday --json"
     ).json
@@ -152,7 +152,7 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
         ("others others", "usage.arguments"),
         ("others", "coordinator.other_organization"),
         ("others --new-log --no-status --data-dir empty", "backup.unusable"),
-        ("cut --new-log --no-status --data-dir empty", "transfer.damaged"),
+        ("cut --new-log --no-status --data-dir empty", "transfer.unreadable damaged"),
     ],
 )
 def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
@@ -160,7 +160,7 @@ def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
     run_operator_command(f"coordinator init other {THREE} --data-dir other")
     run_operator_command("coordinator backup others --data-dir other")
     Path("cut").write_bytes(Path("first.transfer").read_bytes()[:-3])
-    assert f"[{code}]" in run_operator_command(f"coordinator restore {words}", exit_code=None).err
+    assert run_operator_command(f"coordinator restore {words}", exit_code=None).code_and_cause == code
     assert (entries(), Path("empty").exists()) == (size, False)
 
 

@@ -139,11 +139,11 @@ def test_a_running_coordinator_detects_a_point_in_time_recovery(
     keep_only(survivor, replicated, cluster)
     cluster.recover_to(backup)
     wait_until_it_serves(replicated.writer)
-    with refuses("log.rewound", "it has 2 entries, but .* has seen 8"):
+    with refuses("log.rolled_back", "it has 2 entries, but .* has seen 8"):
         replicated.submit_request(version="2.0")
     # The next coordinator has no high-water mark, so it can learn of the loss only from the database.
     replicated.restart(has_mark=False)
-    with refuses("log.rewound", "a coordinator has seen 8"):
+    with refuses("log.rolled_back", "a coordinator has seen 8"):
         replicated.submit_request(version="2.0")
 
 
@@ -289,7 +289,7 @@ def test_a_coordinator_that_detects_a_rollback_at_startup_records_it_for_standby
     set_up_with_log()
     own = replace(settings(), database=cluster.url, high_water_mark=db_org.mark)
 
-    with refuses("log.rewound"), running(own):
+    with refuses("log.rolled_back"), running(own):
         pass
 
     with closing(Storage(cluster.url, "acme")) as storage:
@@ -333,9 +333,9 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
         assert not uninformed.obstacles()
     eventually(lambda: "a coordinator has seen 8" in str(find_rollback(uninformed.storage, None)))
     replicated.writer = uninformed
-    with refuses("log.rewound", "a coordinator has seen 8"):
+    with refuses("log.rolled_back", "a coordinator has seen 8"):
         replicated.submit_request(version="2.0")
-    with refuses("log.rewound"):
+    with refuses("log.rolled_back"):
         StatusSigner(uninformed).find_status()
 
 

@@ -315,7 +315,7 @@ def test_full_or_lying_storage_is_named_without_quoting_it(status: int, code: st
     body = f"<Error><Code>{code}</Code><Message>session-token</Message></Error>".encode()
     with faulty_storage(status, body) as faulty, pytest.raises(UserFacingError, match=cause) as raised:
         PublishBucket(faulty).replace("status.json", b"{}")
-    assert raised.value.code == "publication.bucket"
+    assert raised.value.code_and_cause == "publication.failed bucket"
     assert raised.value.next_step
     assert "session-token" not in raised.value.reason + raised.value.next_step
 

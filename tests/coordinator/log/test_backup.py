@@ -80,9 +80,12 @@ def change(statement: str) -> Callable[[Path], object]:
         (Path.unlink, "backup.unusable"),
         (lambda file: file.write_bytes(b""), "backup.unusable"),
         (lambda file: file.write_bytes(file.read_bytes()[:20_000]), "backup.unusable"),
-        (change("UPDATE entries SET nodes = zeroblob(length(nodes))"), "coordinator.incomplete"),
-        (change("UPDATE head SET checkpoint = x'00'"), "coordinator.incomplete"),
-        (change("DELETE FROM labels"), "coordinator.incomplete"),
+        (
+            change("UPDATE entries SET nodes = zeroblob(length(nodes))"),
+            "coordinator.needs_restore incomplete",
+        ),
+        (change("UPDATE head SET checkpoint = x'00'"), "coordinator.needs_restore incomplete"),
+        (change("DELETE FROM labels"), "coordinator.needs_restore incomplete"),
     ],
 )
 def test_an_unusable_backup_is_refused_and_leaves_the_database_unchanged(

@@ -56,7 +56,7 @@ def test_a_database_behind_the_high_water_mark_refuses_writes_until_the_entries_
     db_org: DatabaseOrg,
 ) -> None:
     replica = roll_back(db_org, in_place=True)
-    with refuses("log.rewound", "it has 2 entries, but the high-water mark has seen 8"):
+    with refuses("log.rolled_back", "it has 2 entries, but the high-water mark has seen 8"):
         db_org.submit_request(version="2.0")
     assert "coordinator restore" in db_org.writer.obstacles()[0].command
     assert find_rollback(db_org.writer.storage, db_org.mark) is not None
@@ -76,10 +76,10 @@ def test_a_members_checkpoint_reveals_a_rollback_without_the_mark_and_it_survive
     db_org: DatabaseOrg,
 ) -> None:
     replica = roll_back(db_org, loses_mark=True, in_place=True)
-    with refuses("log.rewound", "a member has seen 8"):
+    with refuses("log.rolled_back", "a member has seen 8"):
         db_org.writer.cosign(db_org.checkpoint()).result(MAX_WAIT_SECONDS)
     db_org.restart()
-    with refuses("log.rewound"):
+    with refuses("log.rolled_back"):
         db_org.submit_request(version="2.0")
     import_log(db_org.writer.storage, replica, at=db_org.now)
     hear_every_witness(db_org, 8)
@@ -98,11 +98,11 @@ def test_an_old_or_forged_checkpoint_does_not_trigger_rollback_detection(db_org:
 
 
 def test_a_split_view_stops_writes_until_a_new_log_starts(db_org: DatabaseOrg) -> None:
-    with refuses("log.rewound", "two histories"):
+    with refuses("log.rolled_back", "two histories"):
         db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result(
             MAX_WAIT_SECONDS
         )
-    with refuses("log.rewound"):
+    with refuses("log.rolled_back"):
         db_org.submit_request()
     db_org.change(log=witnessed_log(origin="log.acme.example/2"))
     assert not db_org.writer.obstacles()
@@ -118,7 +118,7 @@ def test_a_log_that_is_missing_after_a_restore_cannot_be_started_a_second_time(
     db_org.stop()
     restore(db_org, tmp_path / "backup")
     db_org.restart()
-    with refuses("log.rewound", "does not contain the log"):
+    with refuses("log.rolled_back", "does not contain the log"):
         db_org.adopt(proposal)
 
 
@@ -187,7 +187,7 @@ def test_an_empty_database_is_refused_if_a_high_water_mark_already_exists(
     db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
     db_org.stop()
-    with refuses("log.rewound", "does not contain the log"):
+    with refuses("log.rolled_back", "does not contain the log"):
         DatabaseOrg(str(tmp_path / "empty.db"), tmp_path)
 
 

@@ -148,7 +148,7 @@ def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older:
     with refuses("backup.unusable"):
         upgrade_database(older, "acme", tmp_path / "missing")
     execute(older, "DELETE FROM labels")
-    with refuses("coordinator.incomplete"):
+    with refuses("coordinator.needs_restore incomplete"):
         upgrade_database(older, "acme", tmp_path)
     assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (OLD_VERSION, [])
 

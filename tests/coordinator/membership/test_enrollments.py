@@ -62,13 +62,14 @@ def test_withdrawing_or_replacing_an_invitation_invalidates_it_and_its_enrollmen
     end(grpc_org)
     assert enrolled(grpc_org) == []
     assert error_of(grpc_org.link("erin").read_log, None, 0).code == "caller.unknown"
-    assert error_of(grpc_org.link("dan").enroll, envelope).code == "invitation.withdrawn"
+    assert error_of(grpc_org.link("dan").enroll, envelope).code_and_cause == "invitation.expired withdrawn"
 
 
 def test_an_invitation_expires_and_is_forgotten_later(grpc_org: GrpcOrg) -> None:
     expired = grpc_org.invite("erin", at=now() - INVITATION_LIFETIME)
     assert (
-        error_of(grpc_org.link("dan").enroll, enrollment_of("erin", expired.key)).code == "invitation.expired"
+        error_of(grpc_org.link("dan").enroll, enrollment_of("erin", expired.key)).code_and_cause
+        == "invitation.expired"
     )
     assert grpc_org.link("dan").get_pending().invited == ()
     old = grpc_org.invite("fred", at=now() - 40 * DAY)
@@ -80,8 +81,8 @@ def test_an_invitation_expires_and_is_forgotten_later(grpc_org: GrpcOrg) -> None
 @pytest.mark.parametrize(
     ("changes", "code"),
     [
-        ({"name": "alice"}, "enrollment.voucher"),
-        ({"organization": "other"}, "enrollment.voucher"),
+        ({"name": "alice"}, "enrollment.unauthorized"),
+        ({"organization": "other"}, "enrollment.unauthorized"),
         ({"key": None}, "enrollment.keys"),
         ({"key": "alice"}, "key.taken"),
         ({"key": "log"}, "key.taken"),
@@ -103,7 +104,7 @@ def test_only_a_signers_own_signing_key_can_authorize_their_replacement_key(
     grpc_org: GrpcOrg, voucher: str
 ) -> None:
     error = error_of(grpc_org.link("dan").enroll, enrollment_of("dan/2", secret(voucher)))
-    assert error.code == "enrollment.voucher"
+    assert error.code == "enrollment.unauthorized"
 
 
 def test_an_enrollment_is_invalidated_when_it_is_replaced_or_its_authorizing_key_is_blocked(
@@ -128,7 +129,7 @@ def test_the_second_block_vote_activates_an_invitation_and_a_third_does_not_repl
         grpc_org.block("carol", name, invitation=key(f"{name}/invitation"))
     assert (
         error_of(transport.enroll, enrollment_of("carol/2", secret("alice/invitation"))).code
-        == "enrollment.voucher"
+        == "enrollment.unauthorized"
     )
     assert error_of(transport.enroll, enrollment_of("carol", secret("bob/invitation"))).code == "key.blocked"
     assert transport.get_pending().invited == ("carol",)

@@ -22,20 +22,20 @@ def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(grpc_org: GrpcOrg
     assert transport.get_pending().invited == ("carol",)
     grpc_org.block("dan", "alice bob")
     enrollment = enrollment_of("carol/false", secret("thief/invitation"))
-    assert error_of(transport.enroll, enrollment).code == "invitation.withdrawn"
+    assert error_of(transport.enroll, enrollment).code_and_cause == "invitation.expired withdrawn"
     assert transport.get_pending().enrollments == ()
 
 
 def test_an_invitation_for_a_computer_does_not_enroll_a_passkey(grpc_org: GrpcOrg) -> None:
     invitation, transport = grpc_org.invite("erin"), grpc_org.link("rita")
     enrollment = enrollment_of("erin/phone", invitation.key, agent_key=None)
-    assert error_of(transport.enroll, enrollment).code == "enrollment.keys"
+    assert error_of(transport.enroll, enrollment).code_and_cause == "enrollment.keys"
     assert (transport.get_pending().enrollments, transport.get_pending().invited) == ((), ("erin",))
 
 
 def test_an_expired_proposal_is_not_kept(grpc_org: GrpcOrg) -> None:
     transport, proposal = grpc_org.link("dan"), grpc_org.propose("alice", expires=now() - MINUTE)
-    assert error_of(transport.put_proposal, proposal).code == "proposal.expired"
+    assert error_of(transport.put_proposal, proposal).code_and_cause == "proposal.stale expired"
     assert transport.get_pending().proposals == ()
 
 

@@ -48,14 +48,14 @@ def test_the_first_policy_is_drafted_once_all_have_enrolled_and_adopted_once_all
             assert name == "alice" or kept(transport) == []
             grpc_org.link(invitation.key).enroll(enrollment_of(name, invitation.key))
         (first,) = transport.get_pending().proposals
-        assert error_of(transport.put_proposal, first_proposal(at=now())).code == "proposal.stale"
-        assert error_of(transport.get_attachments, [key("log").id]).code == "coordinator.not_founded"
+        assert error_of(transport.put_proposal, first_proposal(at=now())).code_and_cause == "proposal.stale"
+        assert error_of(transport.get_attachments, [key("log").id]).code == "coordinator.not_set_up"
 
         # carol loses her key before she has signed.
         again = grpc_org.invite("carol")
         transport.enroll(enrollment_of("carol/2", again.key))
         assert (
-            error_of(transport.put_proposal, sign_proposal(first, secret("alice"), None)).code
+            error_of(transport.put_proposal, sign_proposal(first, secret("alice"), None)).code_and_cause
             == "proposal.stale"
         )
         (draft,) = transport.get_pending().proposals
@@ -95,7 +95,7 @@ def test_a_proposal_needs_a_current_administrators_signature_and_an_available_lo
     )
     coup = proposal_of(grpc_org.propose("").policy, own_root, "dan rita", state)
     for proposal in grpc_org.propose(""), coup:
-        assert error_of(transport.put_proposal, proposal).code == "proposal.not_signed"
+        assert error_of(transport.put_proposal, proposal).code_and_cause == "proposal.unsigned no_signature"
     elsewhere = grpc_org.propose(log=witnessed_log(by="mallory"))
     assert error_of(transport.put_proposal, elsewhere).code == "proposal.log_key"
     assert kept(transport) == []

@@ -104,7 +104,9 @@ def test_a_failing_publish_directory_is_retried_and_does_not_block_the_others(
         assert [Path(place).parent.name for place in bundle_writer.get_published(asked.digest).places] == [
             "good"
         ]
-        assert [error.code for error in bundle_writer.obstacles()] == ["publication.directory"]
+        assert [error.code_and_cause for error in bundle_writer.obstacles()] == [
+            "publication.failed directory"
+        ]
         (tmp_path / "bad").unlink()
         eventually(lambda: not bundle_writer.obstacles())
         assert len(bundle_writer.get_published(asked.digest).places) == 2
@@ -130,7 +132,7 @@ def test_the_status_file_is_signed_again_daily_unless_the_log_was_rolled_back(db
             assert open_status(bundle_writer.get_published(None).status, db_org.trust).signed_at == db_org.now
         later = Checkpoint(db_org.state.policy.log.origin, 99, bytes(32))
         db_org.writer.cosign(sign_checkpoint(later, secret("log"))).exception()
-        with refuses("log.rewound"):
+        with refuses("log.rolled_back"):
             bundle_writer.get_published(None)
 
 

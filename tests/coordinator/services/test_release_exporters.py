@@ -138,7 +138,7 @@ def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
         site.revoke("1.0", first)
         site.revoke("2.0", second)
         site.work()
-    assert [error.code for error in site.bundle_writer.obstacles()] == ["add_on.failed"]
+    assert [error.code for error in site.bundle_writer.obstacles()] == ["service.failed"]
     assert site.directories() == {"widget@1.0.signatures"}
     site.work()
     assert (site.directories(), site.bundle_writer.obstacles()) == (set(), [])

@@ -40,7 +40,7 @@ def write(transaction: Transaction) -> None:
 def code_of_opening(database: str, organization: str = "acme", *, create: bool = True) -> str:
     with pytest.raises(UserFacingError) as refused:
         Storage(database, organization, create=create)
-    return refused.value.code
+    return refused.value.code_and_cause
 
 
 def test_lookups_match_the_in_memory_store_for_written_and_pending_entries(storage: Storage) -> None:
@@ -127,13 +127,13 @@ def test_concurrent_initialization_of_an_empty_database_succeeds(database_url: s
 @pytest.mark.parametrize(
     ("harm", "code"),
     [
-        ("DROP TABLE identity", "coordinator.incomplete"),
+        ("DROP TABLE identity", "coordinator.needs_restore incomplete"),
         ("UPDATE identity SET version = 99", "coordinator.database_format"),
         ("UPDATE identity SET organisation = 'zebra'", "coordinator.other_organization"),
-        ("DROP TABLE labels", "coordinator.incomplete"),
-        ("DELETE FROM identity", "coordinator.incomplete"),
-        ("DELETE FROM head", "coordinator.incomplete"),
-        ("UPDATE head SET entries = 7", "coordinator.incomplete"),
+        ("DROP TABLE labels", "coordinator.needs_restore incomplete"),
+        ("DELETE FROM identity", "coordinator.needs_restore incomplete"),
+        ("DELETE FROM head", "coordinator.needs_restore incomplete"),
+        ("UPDATE head SET entries = 7", "coordinator.needs_restore incomplete"),
     ],
 )
 def test_an_incomplete_or_incompatible_database_is_refused(
@@ -148,7 +148,7 @@ def test_an_incomplete_or_incompatible_database_is_refused(
 def test_a_partly_restored_dump_without_its_key_constraints_is_refused(postgresql_url: str) -> None:
     with closing(Storage(postgresql_url, "acme", create=True)) as made, made.engines.writing() as connection:
         connection.exec_driver_sql("ALTER TABLE papers DROP CONSTRAINT papers_key")
-    assert code_of_opening(postgresql_url) == "coordinator.incomplete"
+    assert code_of_opening(postgresql_url) == "coordinator.needs_restore incomplete"
 
 
 @pytest.mark.slow
@@ -160,16 +160,16 @@ def test_postgresql_with_synchronous_commit_off_is_refused(postgresql_url: str) 
 def test_opening_a_missing_database_does_not_create_it_unless_requested(
     database_url: str, tmp_path: Path
 ) -> None:
-    assert code_of_opening(database_url, create=False) == "coordinator.no_database"
+    assert code_of_opening(database_url, create=False) == "coordinator.needs_restore no_database"
     assert not [*tmp_path.iterdir()]
 
 
 @pytest.mark.parametrize(
     ("database", "code"),
     [
-        ("sqlite:///:memory:", "usage.database"),
-        ("mysql://db.example/log", "usage.database"),
-        ("postgresql://alice:se@cret@db.example/log", "usage.database"),
+        ("sqlite:///:memory:", "usage.settings database"),
+        ("mysql://db.example/log", "usage.settings database"),
+        ("postgresql://alice:se@cret@db.example/log", "usage.settings database"),
         ("postgresql://alice:secret@127.0.0.1:1/log", "coordinator.cannot_write"),
         ("/no/such/directory/log.db", "coordinator.cannot_write"),
     ],
@@ -177,7 +177,7 @@ def test_opening_a_missing_database_does_not_create_it_unless_requested(
 def test_an_unusable_database_url_is_refused_without_revealing_its_password(database: str, code: str) -> None:
     with pytest.raises(UserFacingError) as refused:
         Storage(database, "acme", create=True)
-    assert refused.value.code == code
+    assert refused.value.code_and_cause == code
     assert "cret" not in str(refused.value)
 
 

@@ -235,7 +235,7 @@ def read_call(data: bytes) -> bool:
             )
         except QuorumsealError as error:
             code = error.code
-        site.end_input(may_change=code in ("", "log.rewound"))  # a proof that entries were lost is kept
+        site.end_input(may_change=code in ("", "log.rolled_back"))  # a proof that entries were lost is kept
     assert not code.startswith("coordinator."), code
     is_invited = who == "erin" and method in ("GetInvitation", "Enroll")
     is_job = method == "RequestReleaseForJob" and who == "Job widget@3.0 <token>"

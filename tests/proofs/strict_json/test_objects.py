@@ -16,6 +16,7 @@ from quorumseal.proofs.strict_json.objects import (
     Digest,
     Hash,
     Inline,
+    JsonName,
     JsonObject,
     Name,
     NotInJson,
@@ -153,3 +154,28 @@ def test_a_hex_field_must_be_lowercase_and_of_the_exact_length() -> None:
     for text in ("00FF", "00f", "0 ff", "00ff00"):
         with pytest.raises(FormatError):
             spelling.read(FieldReader({"part": text}), "part")
+
+
+class Renamed(JsonObject):
+    owner: Annotated[Name, JsonName("who")]
+    duration: Annotated[timedelta | None, JsonName("lasts_seconds")] = None
+
+
+@pytest.mark.parametrize(
+    ("written", "duration"),
+    [({"who": "bob"}, None), ({"who": "bob", "lasts_seconds": 60}, timedelta(minutes=1))],
+)
+def test_a_field_with_a_json_name_is_read_and_written_under_that_name(
+    written: JsonValue, duration: timedelta | None
+) -> None:
+    expected = Renamed(owner="bob", duration=duration)
+    assert (Renamed.read(FieldReader(written)), expected.to_json()) == (expected, written)
+
+
+def test_a_field_with_a_json_name_is_refused_under_its_attribute_name() -> None:
+    with refuses(FormatError, "who is missing"):
+        Renamed.read(FieldReader({"owner": "bob"}))
+    fields = FieldReader({"who": "bob", "duration_seconds": 60})
+    Renamed.read(fields)
+    with refuses(FormatError, "duration_seconds is not a known field"):
+        fields.require_all_read()

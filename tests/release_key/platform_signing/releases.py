@@ -13,6 +13,7 @@ from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.replay.policy_lookup import load_policy
 from signer_agent.release_key.signing_host import adopt_policy
 from tests.harness.documents import MINUTE, subject
+from tests.harness.error_causes import add_cause
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
 from tests.harness.process_org import CommandResult
@@ -62,7 +63,7 @@ class Releases:
         self._check_refused("quorum.short", write_file(short))
         self.workshop.run(f"cp -r dist changed; printf x >>'changed/{self.files[-1]}'")
         self._check_refused("artifact.other", self.bundle, "changed")
-        self._check_refused("release_key.product", self._release("1.0", product="gadget"))
+        self._check_refused("release_key.not_allowed product", self._release("1.0", product="gadget"))
         self._check_refused("release.provisional", self._release("1.1", action="break-glass"))
         self._release("1.0", action="revoke")
         self._check_refused("release.revoked", self.bundle)
@@ -81,7 +82,9 @@ class Releases:
 
     def _check_refused(self, code: str, bundle: bytes, files: str = "dist") -> None:
         refused = self._ask(bundle, files)
-        assert (refused.exit != 0, f"[{code}]" in refused.err) == (True, True), f"{code}: {refused.text}"
+        shown = code.partition(" ")[0]
+        assert add_cause(shown, refused.text) == code
+        assert (refused.exit != 0, f"[{shown}]" in refused.err) == (True, True), f"{code}: {refused.text}"
         assert self._take_started() == [], code
         assert (self.directory / "answer.tar").read_bytes() == b"", code
 

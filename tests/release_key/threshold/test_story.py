@@ -38,7 +38,10 @@ def test_a_threshold_key_signs_releases_before_and_after_resharing(tmp_path: Pat
 
         team.run("alice", "release-key reshare --holders bob,carol --yes")
         team.sign_proposal("bob")
-        assert team.run("carol", "release-key reshare --yes", exit_code=3).code == "shares.none"
+        assert (
+            team.run("carol", "release-key reshare --yes", exit_code=3).code_and_cause
+            == "shares.unusable missing"
+        )
         assert team.run("alice", "release-key reshare", exit_code=2).code == "usage.no_terminal"
         for name in ("alice", "bob"):
             assert "New holders: carol (agent " in team.run(name, "release-key reshare --yes").text

@@ -61,7 +61,7 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         team.release("4")
         assert "status file is full" in team.run("alice", "show widget@5", exit_code=None).text
         refused = team.run("alice", "request widget@5 widget-5.tar.gz --yes", exit_code=3)
-        assert (refused.code, "--retire-before" in refused.text) == ("request.no_room", True)
+        assert (refused.code_and_cause, "--retire-before" in refused.text) == ("status.full request", True)
         revoke(team, "1")
         assert verdicts(team, "1 2") == ["release.revoked", None]
         assert health(metrics) == (200, ["status.releases_refused"])
@@ -70,7 +70,10 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
 
         # Revocations are refused too. The status file is still readable, but health and doctor fail.
         grow_status_file(team, 7 * MIB)
-        assert team.run("alice", "revoke widget@2 --reason Bad --yes", exit_code=3).code == "request.no_room"
+        assert (
+            team.run("alice", "revoke widget@2 --reason Bad --yes", exit_code=3).code_and_cause
+            == "status.full request"
+        )
         assert verdicts(team, "1 2") == ["release.revoked", None]
         assert health(metrics) == (503, ["status.revocations_refused"])
         assert "may refuse revocations" in team.run(OPERATOR, "doctor", exit_code=3).text
@@ -82,7 +85,7 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         proposed = team.run(
             "alice", f"policy edit --retire-before {tomorrow} --keep widget@1 --keep widget@4 --yes"
         )
-        assert team.run("bob", "policy sign --yes", exit_code=3).code == "proposal.unnamed"
+        assert team.run("bob", "policy sign --yes", exit_code=3).code_and_cause == "proposal.name missing"
         signed = team.run("bob", proposed.out.split("quorumseal ")[-1] + " --yes")
         assert "This retires 2 releases of widget" in signed.text
         assert "The new policy is now active" in signed.text

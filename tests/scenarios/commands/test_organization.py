@@ -27,7 +27,8 @@ def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: Proce
     line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     joined = team.run("dave", f"join {line} {PLAIN} --json").json
     assert (
-        team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code == "key.unlisted"
+        team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code_and_cause
+        == "key.unlisted"
     )
     assert (
         joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text

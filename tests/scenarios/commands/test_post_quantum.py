@@ -81,7 +81,10 @@ def test_a_classical_organization_moves_to_hybrid_keys(
     enrolled = [team.run(name, f"key rotate {option} --yes --json").json for name, option in options.items()]
     team.release("1.1")
     assert publish_and_verify(team, "1.1")["post_quantum"] is False
-    assert team.run("alice", "policy sign --yes", exit_code=None).code == "enrollment.uncompared"
+    assert (
+        team.run("alice", "policy sign --yes", exit_code=None).code_and_cause
+        == "enrollment.unconfirmed fingerprint"
+    )
     team.run("alice", f"policy sign {' '.join('--key ' + keys['agent_key'] for keys in enrolled)} --yes")
     assert "The new policy is now active" in team.sign_proposal("bob").text
     assert "no key is waiting" in team.run("carol", "policy sign --yes").text

@@ -98,7 +98,7 @@ def test_policy_sign_with_yes_never_signs_a_proposal_made_with_a_stolen_key(team
     team.create_organization()
     steal_laptop(team, "carol")
     thiefs = propose_root_of_one(team, "thief")
-    assert team.run("alice", "policy sign --yes", exit_code=3).code == "proposal.unnamed"
+    assert team.run("alice", "policy sign --yes", exit_code=3).code_and_cause == "proposal.name missing"
 
     for member in "alice", "bob":
         team.run(member, "key block carol --yes")
@@ -186,8 +186,8 @@ def test_the_yes_option_refuses_a_key_revocation_that_invalidates_a_release_date
     team.create_organization().release("1.0")
     revocation = f"policy edit --revoke-key carol --since {datetime.now(UTC).isoformat()} --yes"
     refused = team.run("alice", revocation, exit_code=3)
-    assert (refused.code, "The log dates widget@1.0 before the theft" in refused.text) == (
-        "proposal.unproven",
+    assert (refused.code_and_cause, "The log dates widget@1.0 before the theft" in refused.text) == (
+        "proposal.needs_review unproven",
         True,
     )
     assert team.run("alice", "policy show --json").json["proposals"] == []
@@ -239,7 +239,7 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
         agent_factory.link.proposals = [agent_factory.org.propose("carol", log=log, rules=no_veto)]
         arguments: Any = Namespace(code=None, yes=True, json=True)
-        assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
+        assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.name missing"
         assert len(agent_factory.link.proposals) == 1
 
 
@@ -268,7 +268,9 @@ def test_a_team_recovers_from_a_coordinator_that_showed_a_block_to_one_administr
     team.serve()
     team.run("alice", f"join {proposed['invitations']['alice']} --yes")
     join = f"join {proposed['invitations']['bob']}"
-    assert team.run("bob", f"{join} --yes", exit_code=3).code == "proposal.unseen_blocks"
+    assert (
+        team.run("bob", f"{join} --yes", exit_code=3).code_and_cause == "proposal.needs_review unseen_blocks"
+    )
     keyboard, terminal = os.openpty()
     try:
         process = team.spawn("bob", join, stdin=terminal)

@@ -105,8 +105,10 @@ def test_evidence_determines_checks_and_a_failed_check_needs_a_waiver(people: Cl
             assert "stating that you checked tests" in people.run("alice", approve).text
         elif version == "1.1":
             assert (
-                people.refused("alice", f"{approve} --check tests --accept-warnings tests-failed").code
-                == "review.checks"
+                people.refused(
+                    "alice", f"{approve} --check tests --accept-warnings tests-failed"
+                ).code_and_cause
+                == "decision.checks review"
             )
         else:
             assert (

@@ -150,12 +150,14 @@ def test_join_refuses_a_policy_with_too_many_required_approvals(alice: InitialSi
     quorum = tuple(need(f"role{number}", 64) for number in range(10))
     rules = (replace(honest.policy.rules[0], quorum=quorum),)
     assert alice.join([with_policy(honest, rules=rules)], "--yes") == 3
-    assert "proposal.seats" in alice.screen
+    assert "proposal.invalid" in alice.screen
+    assert "at most 500 approvals" in " ".join(alice.screen.split())
     with pytest.MonkeyPatch.context() as lawless:
         lawless.setattr("quorumseal.rules.proposals.MAX_SEATS", 1000)
         org = InMemoryOrg(at=now() - DAY, rules=rules)
     assert alice.join(log_of(org), "--yes") == 3
-    assert "proposal.seats" in alice.screen
+    assert "proposal.invalid" in alice.screen
+    assert "at most 500 approvals" in " ".join(alice.screen.split())
 
 
 def test_the_verification_code_detects_a_split_view_that_has_the_same_policy(alice: InitialSigner) -> None:

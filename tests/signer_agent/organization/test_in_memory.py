@@ -46,7 +46,7 @@ def test_an_agent_cosigns_nothing_before_its_owner_has_confirmed_the_organizatio
     home.trust_file.unlink()
     (home.directory / "enrolled").touch()
     people.org.change()
-    assert "[dialogue.declined]" in people.run("alice", "join", "", exit_code=3).text
+    assert "[prompt.declined]" in people.run("alice", "join", "", exit_code=3).text
     assert people.run("alice", "list", exit_code=3).code == "home.unconfirmed"
     assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
 

@@ -96,11 +96,11 @@ def test_new_members_join_with_the_verification_code_and_are_listed_after_a_poli
         joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
         assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
     keys = team.run("ci", "join --json").json
-    assert team.run("ci", "policy edit --add ci --yes", exit_code=3).code == "proposal.not_yours"
+    assert team.run("ci", "policy edit --add ci --yes", exit_code=3).code == "proposal.not_allowed"
     assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
 
     adding = "policy edit --add ci=builders --machine --yes"
-    assert team.run("alice", adding, exit_code=3).code == "enrollment.uncompared"
+    assert team.run("alice", adding, exit_code=3).code_and_cause == "enrollment.unconfirmed fingerprint"
     proposed = team.run("alice", f"{adding} --key {keys['key']}").text
     assert all(
         text in proposed for text in (keys["key"], keys["agent_key"], "It is waiting for bob or carol")

@@ -17,7 +17,7 @@ def test_policy_check_validates_a_file_before_the_organization_exists(team: Proc
         in team.run(OPERATOR, "policy check policy.toml").text
     )
     file.write_bytes(b"\xff\x1b[2J")
-    assert team.run(OPERATOR, "policy check policy.toml", exit_code=3).code == "policy.mistake"
+    assert team.run(OPERATOR, "policy check policy.toml", exit_code=3).code == "policy.incorrect"
 
 
 def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(team: ProcessOrg) -> None:
@@ -38,9 +38,12 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
     team.run("alice", "policy edit policy.toml --yes")
-    assert team.run("carol", "policy sign --yes", exit_code=3).code == "proposal.several"
+    assert team.run("carol", "policy sign --yes", exit_code=3).code_and_cause == "proposal.name several"
     assert len(longer) * 5 >= 256, "or two proposals could be made with one name"
-    assert team.run("carol", f"policy sign {longer[:-1]} --yes", exit_code=3).code == "proposal.unknown"
+    assert (
+        team.run("carol", f"policy sign {longer[:-1]} --yes", exit_code=3).code_and_cause
+        == "proposal.name unknown"
+    )
     signed = team.run("carol", f"policy sign {longer} --yes").text
     assert "interrupts these open requests: widget@1.0" in signed
     shown = team.run("alice", "policy show --json").json
@@ -62,7 +65,10 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
     assert "The assumed time of the theft is" in team.run("alice", "policy sign", exit_code=2).text
-    assert team.run("alice", "policy sign --yes", exit_code=3).code == "enrollment.uncompared"
+    assert (
+        team.run("alice", "policy sign --yes", exit_code=3).code_and_cause
+        == "enrollment.unconfirmed fingerprint"
+    )
     drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
     assert (new in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (True, False, True)
     pasted = drafted.rpartition("quorumseal ")[2]
@@ -80,7 +86,7 @@ def test_an_owner_blocks_their_keys_alone_and_a_later_block_says_that_no_keys_re
     team: ProcessOrg,
 ) -> None:
     team.create_organization()
-    assert team.run("alice", "key block carl --yes", exit_code=3).code == "key.unknown"
+    assert team.run("alice", "key block carl --yes", exit_code=3).code_and_cause == "key.unlisted argument"
     assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")

@@ -118,13 +118,19 @@ def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_deliv
     team = PublisherDeployment(org, f"{TARGET}manual = true\n")
     file = org.build("1.0")
     org.run("alice", f"request widget@1.0 {file} --no-upload --yes")
-    assert org.run("bob", "publish widget@1.0 --yes", exit_code=3).code == "delivery.unapproved"
+    assert (
+        org.run("bob", "publish widget@1.0 --yes", exit_code=3).code_and_cause
+        == "delivery.not_possible unapproved"
+    )
     for name in "bob", "carol":
         org.run(name, "approve widget@1.0 --yes")
     assert team.states("1.0") == {"1.0": "needs-publish"}
     (org.computer("carol") / file).write_text("other")
     assert org.run("carol", f"publish widget@1.0 {file} --yes", exit_code=3).code == "artifact.other"
-    assert org.run("publisher", "publish widget@1.0 --yes", exit_code=3).code == "publish.not_allowed"
+    assert (
+        org.run("publisher", "publish widget@1.0 --yes", exit_code=3).code_and_cause
+        == "statement.not_allowed publish"
+    )
 
     team.allow("1.0")
     shown = org.run("bob", f"publish widget@1.0 {file} --yes").text
@@ -137,7 +143,10 @@ def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_deliv
 
     team.revoke("1.0")
     eventually(lambda: team.states("1.0") == {"1.0": "withdrawn"})
-    assert org.run("bob", "publish widget@1.0 --yes", exit_code=3).code == "publish.stopped"
+    assert (
+        org.run("bob", "publish widget@1.0 --yes", exit_code=3).code_and_cause
+        == "delivery.not_possible stopped"
+    )
     assert team.served() == {}
     assert not (team.registry / "forbidden").exists()
 

@@ -106,7 +106,8 @@ def test_a_forged_answer_from_the_signing_host_is_neither_saved_nor_delivered(
 def test_a_refusal_by_the_signing_host_is_shown_and_nothing_is_delivered(publisher: Publisher) -> None:
     result = publisher.run(publisher.site.release(), names=("widget.exe",))
     assert (result.exit, Path("delivered").exists()) == (1, False)
-    assert "[sign.archive]" in result.text
+    assert "[sign.input]" in result.text
+    assert "Send the bundle first" in result.text
 
 
 def test_the_signing_script_gets_an_image_under_the_name_of_its_destination(publisher: Publisher) -> None:

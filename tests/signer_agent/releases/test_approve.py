@@ -139,10 +139,10 @@ def test_approve_with_file_arguments_refuses_a_revocation_request(people: CliOrg
 @pytest.mark.parametrize(
     ("changes", "code"),
     [
-        ({"artifacts": (subject(content=b"evil"),)}, "request.other_bytes"),
-        ({"version": "2.0", "lifts": frozenset({"sha256:" + "1" * 64})}, "request.lifts"),
-        ({"action": "revoke", "artifacts": (subject(content=b"2.0"),)}, "request.foreign_bytes"),
-        ({"version": "2.0", "artifacts": (subject(".ssh/id_ed25519"),)}, "request.name_ends"),
+        ({"artifacts": (subject(content=b"evil"),)}, "request.version_used other_files"),
+        ({"version": "2.0", "lifts": frozenset({"sha256:" + "1" * 64})}, "request.mismatch lifts"),
+        ({"action": "revoke", "artifacts": (subject(content=b"2.0"),)}, "request.mismatch files"),
+        ({"version": "2.0", "artifacts": (subject(".ssh/id_ed25519"),)}, "request.file_name ends"),
         ({"version": "2.0", "notes": {"deadline": "never", "reason": "hidden"}}, "statement.unreadable"),
     ],
 )
@@ -151,7 +151,7 @@ def test_approve_refuses_an_invalid_request_that_a_hostile_coordinator_logged(
 ) -> None:
     people.org.release()
     asked = people.force(**changes)
-    assert people.refused("alice", f"approve widget@{asked.version}", exit_code=3).code == code
+    assert people.refused("alice", f"approve widget@{asked.version}", exit_code=3).code_and_cause == code
 
 
 def test_an_image_manifest_cannot_be_requested_or_approved_as_a_file(people: CliOrg) -> None:
@@ -190,7 +190,10 @@ def test_an_inspector_gets_temporary_copies_and_its_check_needs_all_files_to_be_
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr("signer_agent.inspection.inspector_runner._WORKER", "scanner")
     people.org.submit_request(artifacts=(subject(), subject("other", b"other")))
-    assert people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code == "review.checks"
+    assert (
+        people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code_and_cause
+        == "decision.checks review"
+    )
     people.build(b"other", "other")
     seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
     assert (seen["message"], approval_of(people).checks) == (GOOD.decode(), names("scan"))
@@ -207,7 +210,10 @@ def test_a_failed_inspector_causes_a_critical_finding_and_its_checks_cannot_be_c
     people.org.submit_request()
     despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
-    assert (refused.code, "could not run these checks: tests" in refused.text) == ("review.checks", True)
+    assert (refused.code_and_cause, "could not run these checks: tests" in refused.text) == (
+        "decision.checks review",
+        True,
+    )
     assert people.refused("carol", f"{APPROVE} --yes").code == "review.warnings"
     people.run("carol", f"{APPROVE} --yes {despite}")
 

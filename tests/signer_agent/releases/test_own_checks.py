@@ -63,7 +63,7 @@ def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: CliO
 def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(people: CliOrg) -> None:
     people.org.submit_request("bob")
     answer = people.refused("rita", REJECT)
-    assert (answer.code, "Reject widget" in answer.text) == ("decision.no_role", False)
+    assert (answer.code_and_cause, "Reject widget" in answer.text) == ("decision.not_allowed no_role", False)
 
 
 def test_a_revocation_has_no_diff(people: CliOrg) -> None:
@@ -83,7 +83,7 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
     people.org.submit_request()
     monkeypatch.setattr(review, "gather_files", hash_and_replace)
     answer = people.refused("alice", "review widget@1.0 --diff")
-    assert (answer.code, "harmless" in answer.text) == ("review.diff", False)
+    assert (answer.code_and_cause, "harmless" in answer.text) == ("service.failed diff", False)
 
 
 @pytest.mark.parametrize("name", ["back\\slash.xml", "not-utf8-\udcff.xml"], ids=["backslash", "not UTF-8"])

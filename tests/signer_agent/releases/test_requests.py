@@ -85,7 +85,7 @@ def test_changing_the_details_of_an_open_request_needs_the_supersede_option(peop
     ("who", "line", "ends", "code"),
     [
         ("rita", f"request gizmo@1.0 {ARTIFACT}", 3, "request.no_rule"),
-        ("rita", f"{START} --waive scan", 3, "request.waiver"),
+        ("rita", f"{START} --waive scan", 3, "request.not_allowed waiver"),
         ("rita", f"{START} --deadline 200d", 3, "request.deadline"),
         ("ci", START, 3, "request.invalid"),
         ("rita", "revoke widget@1.0 --reason Bad", 3, "release.unknown"),
@@ -107,7 +107,7 @@ def test_an_invalid_request_is_refused_before_the_confirmation_prompt(
     people.build(GOOD, f"dist/{ARTIFACT}")
     people.build(bytes(16 << 20), "large")
     (people.directory / "link").symlink_to(people.agent_factory.home("rita").directory / "signing.key")
-    assert people.refused(who, line, exit_code=ends).code == code
+    assert people.refused(who, line, exit_code=ends).code_and_cause == code
 
 
 def test_a_machine_signer_requests_a_directory_by_relative_paths_on_behalf_of_a_person(
@@ -121,7 +121,7 @@ def test_a_machine_signer_requests_a_directory_by_relative_paths_on_behalf_of_a_
         subject("macos/tool", b"2"),
     )
     assert "claims to act on behalf of rita" in people.run("alice", "approve widget@1.0 dist --yes").text
-    assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
+    assert people.refused("bob", "cancel widget@1.0 --yes").code_and_cause == "request.not_allowed cancel"
     people.run("rita", "cancel widget@1.0 --yes")
     assert people.ceremony_states()[0].ending is EndReason.CANCELED
 
@@ -172,7 +172,10 @@ def test_extend_adds_to_the_current_timeout_and_a_reminder_is_suggested_only_onc
     assert answer.out.endswith("quorumseal wait widget@1.0\n")
     people.run("rita", "extend widget@1.0 --deadline 2d", "yes")
     assert people.ceremony_states()[0].deadline == deadline + 2 * DAY
-    assert people.refused("bob", "extend widget@1.0 --deadline 1d").code == "extension.not_allowed"
+    assert (
+        people.refused("bob", "extend widget@1.0 --deadline 1d").code_and_cause
+        == "statement.not_allowed extension"
+    )
 
 
 def test_report_applies_to_the_break_glass_request_even_while_its_ratification_is_open(

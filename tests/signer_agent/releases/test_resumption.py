@@ -302,7 +302,8 @@ def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: CliOrg) -> No
 def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: CliOrg) -> None:
     approved.org.change(signers=(signer("alice", "security"), *POLICY.signers[1:]))
     approved.run("rita", "request --reapprove --yes")
-    assert left_out(approved, "alice") == ["decision.no_role"]
+    assert left_out(approved, "alice") == ["decision.not_allowed"]
+    assert "alice has no role" in approved.refused("alice", "approve --reapprove --yes").text
 
 
 def test_a_break_glass_request_or_one_by_another_key_of_the_signer_is_not_resumed(people: CliOrg) -> None:

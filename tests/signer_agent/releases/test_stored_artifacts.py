@@ -48,12 +48,12 @@ def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_chang
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(*_: object) -> int:
-        raise CoordinatorError("storage.full")
+        raise CoordinatorError("storage.no_room", cause="disk")
 
     with monkeypatch.context() as patch:
         patch.setattr(people.link, "put_artifact", refuse)
         failed = people.run("rita", REQUEST, exit_code=3)
-    assert failed.code == "storage.full"
+    assert failed.code_and_cause == "storage.no_room disk"
     assert "The request is in the log, but its upload is incomplete" in failed.text
     people.org.change()
     people.run("rita", "request --reapprove --yes")
@@ -65,7 +65,7 @@ def test_a_file_that_is_too_large_is_refused_before_anything_is_signed(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.requests.release_request.MAX_FILE_BYTES", 1)
-    assert people.refused("rita", REQUEST).code == "storage.file_size"
+    assert people.refused("rita", REQUEST).code_and_cause == "storage.no_room file_size"
     people.run("rita", f"{REQUEST} --no-upload")
 
 

@@ -94,9 +94,12 @@ def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(peopl
 
 @pytest.mark.policy(signers=POLICY_CHANGES["signers"], notes=with_targets(PYPI, deadline=45 * DAY)["notes"])
 def test_a_request_timeout_is_never_later_than_30_days_after_the_request(people: CliOrg) -> None:
-    assert people.refused("rita", f"{REQUEST} --deadline 31d").code == "delivery.deadline"
+    assert people.refused("rita", f"{REQUEST} --deadline 31d").code_and_cause == "request.deadline delivery"
     people.run("rita", REQUEST)
-    assert people.refused("rita", "extend widget@1.0 --deadline 1d --yes").code == "delivery.deadline"
+    assert (
+        people.refused("rita", "extend widget@1.0 --deadline 1d --yes").code_and_cause
+        == "request.deadline delivery"
+    )
 
 
 @pytest.mark.parametrize("hidden", ["revocation", "root of trust"])

@@ -58,7 +58,7 @@ def test_a_reapproval_keeps_the_ticket(people: CliOrg) -> None:
 def test_an_approver_who_accepts_a_warning_must_say_why_at_a_terminal(people: CliOrg) -> None:
     people.org.release("2.0")
     people.run("rita", REQUEST)
-    assert people.refused("alice", "approve widget@1.0", "yes", "").code == "dialogue.declined"
+    assert people.refused("alice", "approve widget@1.0", "yes", "").code == "prompt.declined"
     result = people.run("alice", "approve widget@1.0", "yes", "\u202e", "It is a backport.")
     assert "Why do you accept this warning?" in result.text
     assert "must not contain invisible characters" in result.text

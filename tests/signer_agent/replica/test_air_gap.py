@@ -104,7 +104,8 @@ def test_a_log_export_with_a_conflicting_history_produces_a_split_view_proof(
 
 
 @pytest.mark.parametrize(
-    ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "transfer.unknown")]
+    ("out", "code"),
+    [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "transfer.unreadable format")],
 )
 def test_the_signing_key_is_not_opened_offline_without_a_usable_output_file(
     agent_factory: AgentFactory, out: str | None, code: str
@@ -125,5 +126,5 @@ def test_submit_reports_a_withheld_statement_and_refuses_a_truncated_transfer_fi
 
     assert isinstance([*read_transfer_file("signed")][-1], SignedItem)
     Path("signed").write_bytes(Path("signed").read_bytes()[:-3])
-    assert code_of(lambda: submit(agent_factory)) == "transfer.damaged"
+    assert code_of(lambda: submit(agent_factory)) == "transfer.unreadable damaged"
     assert agent_factory.link.calls.count("submit") == 1

@@ -50,7 +50,9 @@ def test_an_unusable_replica_is_refused_and_is_rebuilt_after_it_is_moved_away(
 def test_a_replica_under_another_root_of_trust_is_refused(agent_factory: AgentFactory) -> None:
     agent_factory.synced("dan").home.write_trust(replace(agent_factory.org.trust, root=FIRST_HEAD))
     dan = agent_factory.open("dan")
-    assert [code_of(action) for action in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
+    assert [code_of(action) for action in (dan.sync_if_possible, lambda: dan.state)] == [
+        "home.damaged other_organization"
+    ] * 2
 
 
 def test_all_agent_home_files_except_the_trust_file_are_private_to_their_owner(

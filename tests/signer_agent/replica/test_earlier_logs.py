@@ -60,7 +60,10 @@ def test_everyday_work_does_not_download_the_earlier_logs(old: CliOrg) -> None:
 
 def test_a_reused_version_is_noticed_by_the_requester(old: CliOrg) -> None:
     old.build(b"other bytes")
-    assert old.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3).code == "request.other_bytes"
+    assert (
+        old.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3).code_and_cause
+        == "request.version_used other_files"
+    )
 
 
 @pytest.mark.parametrize("has_first_log", [True, False])
@@ -71,7 +74,9 @@ def test_a_reused_version_that_the_coordinator_admits_cannot_be_approved(
     old.build(b"other bytes")
     old.org.force_request(artifacts=(subject(content=b"other bytes"),))
     refused = old.run("carol", f"approve widget@1.0 {ARTIFACT} --yes", exit_code=3)
-    assert refused.code == ("request.other_bytes" if has_first_log else "request.earlier_log")
+    assert refused.code_and_cause == (
+        "request.version_used other_files" if has_first_log else "request.version_used earlier_log"
+    )
     old.run("carol", "reject widget@1.0 --reason Reused --yes")
 
 
@@ -117,7 +122,8 @@ def test_a_signed_earlier_log_without_a_listed_release_is_reported(people: CliOr
     assert "the earlier logs were not read" in shown.text
     people.build(b"other bytes")
     assert (
-        people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3).code == "request.earlier_log"
+        people.run("rita", f"request widget@1.0 {ARTIFACT} --yes", exit_code=3).code_and_cause
+        == "request.version_used earlier_log"
     )
 
 

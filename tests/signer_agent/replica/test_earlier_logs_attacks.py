@@ -82,7 +82,10 @@ def test_a_truncated_recent_log_cannot_hide_a_release(people: CliOrg, first_log:
     truncate(people, first_log, 2)
     people.build(OTHER)
     people.force(artifacts=(subject(content=OTHER),))
-    assert people.refused("carol", f"approve widget@1.0 {ARTIFACT} --yes").code == "request.earlier_log"
+    assert (
+        people.refused("carol", f"approve widget@1.0 {ARTIFACT} --yes").code_and_cause
+        == "request.version_used earlier_log"
+    )
     people.run("carol", "reject widget@1.0 --reason Reused --yes")
 
 

@@ -19,9 +19,9 @@ def said(capsys: pytest.CaptureFixture[str]) -> Callable[[], str]:
     return lambda: " ".join(capsys.readouterr().err.split())
 
 
-def refusing(code: str) -> Callable[[Envelope], None]:
+def refusing(code: str, **facts: str) -> Callable[[Envelope], None]:
     def refuse(_envelope: Envelope) -> None:
-        raise QuorumsealError(code)
+        raise QuorumsealError(code, **facts)
 
     return refuse
 
@@ -71,7 +71,7 @@ def test_a_rejection_is_sent_even_if_an_earlier_statement_keeps_failing(agent_fa
     code_of(lambda: dan.send(stuck, ()))
     code_of(lambda: dan.send(rejection("dan", vetoed, org.now, ROLES), ()))
     link.is_down = False
-    link.take = lambda sent: (refusing("coordinator.defect") if sent == stuck else org.submit)(sent)
+    link.take = lambda sent: (refusing("coordinator.internal_error") if sent == stuck else org.submit)(sent)
     dan.sync()
     assert len(org.ceremony_state_of(vetoed).ceremony.decisions) == 1
 
@@ -145,7 +145,7 @@ def test_a_permanent_error_on_resending_is_reported_and_removes_the_statement(
     assert code_of(lambda: dan.send(sign(agent_factory.org.draft("dan"), "dan"), ())) == "coordinator.busy"
     dan.sync()
     assert "request for widget 1.0 is not in the log yet" in said()
-    agent_factory.link.take = refusing("request.too_many")
+    agent_factory.link.take = refusing("request.quota", cause="open_requests")
     dan.sync()
-    assert "refused your request for widget 1.0 [request.too_many]" in said()
+    assert "refused your request for widget 1.0 [request.quota open_requests]" in said()
     assert dan.outbox.unlogged() == []

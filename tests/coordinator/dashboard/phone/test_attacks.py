@@ -295,7 +295,7 @@ def test_free_text_in_a_coordinator_error_is_not_displayed(acme: PhoneRelay, pho
         "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
     )
     phone.open(acme.submit_request())
-    assert "returned an error (no.reason)" in phone.words
+    assert "returned an error (coordinator.refused)" in phone.words
 
 
 def test_passkey_approvals_from_a_tampered_page_cannot_complete_a_release_without_agents(

@@ -52,7 +52,7 @@ def test_findings_are_served_only_for_a_valid_link_to_an_open_request(acme: Phon
     assert len(read(acme, asked.digest, "pia", token)["attachments"]) == 3
     assert read(acme, asked.digest, "pia", token, "https://evil.example") == {"code": "phone.other_page"}
     for digest, name in ((f"sha256:{'0' * 64}", "pia"), (asked.digest, "alice")):
-        assert read(acme, digest, name, link_token(acme.host, digest, name)) == {"code": "phone.not_asked"}
+        assert read(acme, digest, name, link_token(acme.host, digest, name)) == {"code": "phone.no_request"}
     assert call(acme, "decisions", approval("pia/phone", asked, now(), "product")) == {}
     assert read(acme, asked.digest, "pia", token)["attachments"] == {}
 
@@ -67,7 +67,7 @@ def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneRelay, new_acme
         link_token(new_acme.host, asked.digest, "pia"),
     )
     for digest, token in itertools.product((asked.digest, f"sha256:{'0' * 64}", "sha256:%00"), tokens):
-        assert read(acme, digest, "pia", token) == {"code": "phone.not_asked"}
+        assert read(acme, digest, "pia", token) == {"code": "phone.no_request"}
     assert call(acme, f"requests/{asked.digest[7:]}/pia", b"{}") == {"code": "format.malformed"}
 
 
@@ -79,13 +79,13 @@ def test_old_links_stop_working_when_their_passkey_leaves_the_policy(fate: str, 
     assert len(read(acme, asked.digest, "pia", pias)["attachments"]) == 1
     if fate != "left":
         acme.org.block("pia", "alice bob")
-        assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
+        assert read(acme, asked.digest, "pia", pias) == {"code": "phone.no_request"}
     signers = [member for member in acme.org.state.policy.signers if member.name != "pia"]
     signers += [signer("pia/2/phone", "product")] if fate == "replaced" else []
     revoked = () if fate == "left" else revoked_keys("pia/phone")
     proposal = acme.org.propose(signers=tuple(signers), revoked_keys=revoked)
     acme.org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result(MAX_WAIT_SECONDS)
-    assert read(acme, asked.digest, "pia", pias) == {"code": "phone.not_asked"}
+    assert read(acme, asked.digest, "pia", pias) == {"code": "phone.no_request"}
     assert len(read(acme, asked.digest, "quinn", quinns)["attachments"]) == 1
 
 
@@ -108,13 +108,13 @@ def test_a_duplicate_open_request_is_flagged_until_the_reader_rejects_it(
 @pytest.mark.parametrize("by", ["erin", "mallory/phone"])
 def test_the_relay_accepts_only_decisions_signed_by_a_listed_passkey(by: str, acme: PhoneRelay) -> None:
     sent = approval(by, acme.submit_request(), now(), "engineering")
-    assert call(acme, "decisions", sent) == {"code": "phone.not_asked"}
+    assert call(acme, "decisions", sent) == {"code": "phone.no_request"}
 
 
 @pytest.mark.parametrize("path", ["decisions", "enrollments"])
 def test_an_oversized_or_malformed_request_body_is_refused(path: str, acme: PhoneRelay) -> None:
-    assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "phone.too_large"}
-    assert call(acme, path, b"[" * 1000) == {"code": "phone.too_large"}
+    assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "statement.too_large"}
+    assert call(acme, path, b"[" * 1000) == {"code": "statement.too_large"}
     assert call(acme, path, b"[") == {"code": "format.malformed"}
 
 
@@ -168,7 +168,7 @@ def test_a_passkey_invitation_enrolls_one_passkey_and_no_other_kind_of_key(acme:
     key = invitation_key(acme, "zoe", PAGE)
     with_agent, with_passkey = enrollment_of("zoe", key), enrollment_of("zoe/phone", key, agent_key=None)
     assert error_of(acme.org.link(key).enroll, with_agent).code == "caller.unknown"
-    assert error_of(acme.host.enroll, with_agent).code == "enrollment.keys"
+    assert error_of(acme.host.enroll, with_agent).code_and_cause == "enrollment.keys"
     assert error_of(acme.host.enroll, enrollment_of("zoe/phone", key)).code == "enrollment.signature"
     assert call(acme, "enrollments", enrollment_of("zoe", key, agent_key=None)) == {
         "code": "enrollment.signature"
@@ -179,7 +179,7 @@ def test_a_passkey_invitation_enrolls_one_passkey_and_no_other_kind_of_key(acme:
 
 
 @pytest.mark.parametrize(
-    ("page", "code"), [(None, "enrollment.voucher"), ("https://x.example", "enrollment.keys")]
+    ("page", "code"), [(None, "enrollment.unauthorized"), ("https://x.example", "enrollment.keys")]
 )
 def test_passkey_enrollment_requires_an_invitation_for_the_same_approval_page(
     page: str | None, code: str, acme: PhoneRelay
