@@ -50,7 +50,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes, decision_notes
 
-NOT_ASKED: Final = "phone.no_request"
+NO_REQUEST: Final = "phone.no_request"
 """The error code for both an unauthorized and an unknown request, so that callers cannot tell them apart."""
 _STATUS_BY_VALIDITY: Final = {
     Validity.GOOD: "approved",
@@ -96,13 +96,13 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         body: The token from the approver's link, as a ``LinkToken``.
     """
     token = _read_json(body, LinkToken).token
-    require(hmac.compare_digest(token.encode(), link_token(context, request, name).encode()), NOT_ASKED)
+    require(hmac.compare_digest(token.encode(), link_token(context, request, name).encode()), NO_REQUEST)
     with context.log() as (state, history):
         ceremony = _find_ceremony(request, state, history)
         signers = ceremony.ceremony.policy.signers
         held = (key for signer in signers if signer.name == name for key in signer.keys)
         keys = (key for key in held if key in state.policy.keys)
-        require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
+        require(any(_is_passkey_for(page, key, state) for key in keys), NO_REQUEST)
         ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
         records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=context.now())
         record = next(record for record in records if record.digest == request)
@@ -164,7 +164,7 @@ def take_decision(context: ServiceContext, page: str, body: bytes) -> Answer:
     envelope = sent.envelope
     with context.log() as (state, history):
         signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
-        require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NOT_ASKED)
+        require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NO_REQUEST)
         ceremony = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
     if not ceremony.has_decision(digest_of(envelope.payload)):
         require(ceremony.ending is None, "ceremony.ended", release=ceremony.release)
@@ -205,7 +205,7 @@ def _read_json(body: bytes, kind: type[_Body]) -> _Body:
 
 
 def _find_ceremony(request: str, state: LogState, history: LogHistory) -> CeremonyState:
-    require(bool(history.find(index_keys.ceremony(request), newest=1)), NOT_ASKED)
+    require(bool(history.find(index_keys.ceremony(request), newest=1)), NO_REQUEST)
     return get_ceremony_state(request, state, history)
 
 

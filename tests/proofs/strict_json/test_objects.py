@@ -72,7 +72,7 @@ WRITTEN: dict[str, JsonValue] = {
     "shelf": "a",
     "row": 1,
     "color": "red",
-    "lasts_seconds": 9,
+    "duration_seconds": 9,
     "packed": "2026-12-23T00:00:00.000Z",
     "owners": ["bob", "erin"],
     "hashes": [HASH.hex()],
@@ -113,9 +113,9 @@ def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]
     [
         ("row", 0, "box.row: expected an integer, 1 or more, got 0"),
         (
-            "lasts_seconds",
+            "duration_seconds",
             61,
-            "box.lasts_seconds: expected an integer, 1 to 60, got 61",
+            "box.duration_seconds: expected an integer, 1 to 60, got 61",
         ),
         ("color", "green", "box.color: expected one of red, blue"),
         ("owners", [], "box.owners: expected 1 to 2 items"),
