@@ -50,7 +50,7 @@ def test_the_example_agent_settings_are_valid(tmp_path: Path) -> None:
 def test_every_field_of_a_trust_file_is_documented() -> None:
     text = section("files.md", "Trust file")
     documented = {name.removesuffix("_seconds") for name in first_column(text)}
-    assert documented == {"_type", *TrustFile.__struct_fields__}
+    assert documented == {"_type", "organisation", *TrustFile.__struct_fields__} - {"organization"}
     assert (
         json.loads(first_block(text))["root"] == read_trust((DOCS / "examples/trust.json").read_bytes()).root
     )

@@ -208,14 +208,14 @@ def test_a_failing_channel_is_retried_and_stops_the_heartbeat_but_not_the_other_
 def test_one_rejected_recipient_is_reported_and_the_others_get_the_message_once(
     host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def deliver(_channel: object, message: Message, **_: object) -> None:
+    def send(_channel: object, message: Message, **_: object) -> None:
         if message.to == ("alice",):
             raise SendError("the address was rejected")
         reached.extend(message.to)
 
     reached = list[str]()
     monkeypatch.setattr(WebhookChannel, "reaches", lambda _, name: name in ("alice", "bob"))
-    monkeypatch.setattr(WebhookChannel, "deliver", deliver)
+    monkeypatch.setattr(WebhookChannel, "send", send)
     host.publish_unapproved("6.6")
     assert host.check() == []
     assert "the address was rejected" in str(host.errors)
