@@ -116,8 +116,8 @@ def test_an_honest_week_has_five_exceptions_in_the_audit_and_on_the_dashboard(pe
     table = people.run("alice", "audit query releases --csv").out
     assert ("CHG-1" in table, "INC-7" in table) == (True, True)
 
-    people.org.attachments = people.link.attachments  # type: ignore[attr-defined]
-    with showing(people.org, url="https://audit.acme.example", behind_sign_in=True) as pages:  # type: ignore[arg-type]
+    people.org.attachments = people.link.attachments
+    with showing(people.org, url="https://audit.acme.example", behind_sign_in=True) as pages:
         page = pages.get("/audit").text
         assert "CHG-1" in pages.get("/releases/widget/1.0").text
     for text in (
