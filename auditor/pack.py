@@ -29,19 +29,15 @@ from auditor.queries.releases_report import (
 )
 from auditor.queries.rows import AuditRow, write_csv
 from auditor.queries.summary import (
-    LIMITS,
     AuditSummary,
-    find_gaps,
     run_exception_queries,
     summarize,
     summary_json,
-    verdict_of,
 )
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
-from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.replay import index_keys
 from quorumseal.rpc.transfer_files import Item, read_transfer_file, write_transfer_file
 from quorumseal.rules.bundle_builder import bundle_name, make_bundle
@@ -50,7 +46,7 @@ from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 
 if TYPE_CHECKING:
-    from auditor.pack_pages import AuditNote
+    from auditor.pack_pages import PackPageWriter
 
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
@@ -85,50 +81,13 @@ class SizeOption:
     size: int
 
 
-class PackPageWriter:
-    """Writes the web pages of an audit pack into one directory."""
-
-    def __init__(self, audit: AuditContext, directory: Path) -> None:
-        from auditor.pack_pages import AuditNote, PackPages
-
-        self._audit, self._directory, self._note = audit, directory, AuditNote
-        self._pages = PackPages(audit.state, audit.store)
-        directory.mkdir()
-
-    def add(self, record: ReleaseRecord) -> None:
-        """Write the page for one release."""
-        name, content = self._pages.draw_release(record)
-        (self._directory / name).write_bytes(content)
-
-    def finish(self, summary: AuditSummary) -> None:
-        """Write the summary page and all other remaining files, after the last release has been added."""
-
-        def note(row: AuditRow) -> "AuditNote":
-            release = self._pages.find_row(str(row.cells.get("release", "")))
-            return self._note(
-                at=row.at,
-                severity=row.severity,
-                message=row.message,
-                details=row.details,
-                wrote=row.wrote,
-                release=release,
-            )
-
-        audit, changes = self._audit, [*map(note, summary.changes)]
-        notes = {QUERIES[name][0].heading: [*map(note, rows)] for name, rows in summary.exceptions.items()}
-        verdict, gaps = verdict_of(summary, audit), find_gaps(audit)
-        for name, content in self._pages.draw_rest(
-            audit.period_text, verdict, notes, changes=changes, gaps=gaps, limits=LIMITS
-        ):
-            (self._directory / name).write_bytes(content)
-
-
-def find_page_writer(audit: AuditContext, directory: Path) -> PackPageWriter | None:
+def find_page_writer(audit: AuditContext, directory: Path) -> "PackPageWriter | None":
     """Return a writer for a pack's web pages, or None if they cannot be rendered."""
     try:
-        return PackPageWriter(audit, directory)
+        from auditor.pack_pages import PackPageWriter
     except ModuleNotFoundError:  # Jinja is not part of the base installation.
         return None
+    return PackPageWriter(audit, directory)
 
 
 def add_size_option(parser: ArgumentParser) -> None:
@@ -206,7 +165,7 @@ def write_pack(
 
 
 def _write_records(
-    audit: AuditContext, path: Path, total: int, pages: PackPageWriter | None
+    audit: AuditContext, path: Path, total: int, pages: "PackPageWriter | None"
 ) -> Iterator[AuditRow]:
     """Write each release's record and yield its table row, so that each record is built only once."""
     show = count_meter("Writing records")

@@ -5,77 +5,71 @@ The files contain no scripts and do not depend on the current time, so an audito
 the log and compare them byte for byte.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
 
-from quorumseal.pages.audit_exceptions import AuditNote as AuditNote
+from auditor.log_verification.context import AuditContext
+from auditor.queries.catalog import QUERIES
+from auditor.queries.rows import AuditRow
+from auditor.queries.summary import LIMITS, AuditSummary, find_gaps, verdict_of
+from quorumseal.pages.audit_exceptions import AuditNote
 from quorumseal.pages.organization import OrganizationView
 from quorumseal.pages.release import ReleaseView
 from quorumseal.pages.release_list import ReleaseRow, add_up, row_of
 from quorumseal.pages.rendering import STATIC, PageLayout, render
 from quorumseal.record.release_record import ReleaseRecord
-from quorumseal.record.severity import Severity
-from quorumseal.replay.log_state import LogState
-from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import is_demo
 
 
-class PackPages:
-    """Renders an audit pack's pages. Call ``draw_release`` for each release, and then ``draw_rest``."""
+class PackPageWriter:
+    """Writes the web pages of an audit pack into one directory."""
 
-    def __init__(self, state: LogState, history: LogHistory) -> None:
-        self._state, self._history = state, history
+    def __init__(self, audit: AuditContext, directory: Path) -> None:
+        self._audit, self._directory = audit, directory
         self._frame = PageLayout(
-            organization=state.root.organization,
-            is_demo=is_demo(state.policy),
-            at=state.witness_state.at,
+            organization=audit.state.root.organization,
+            is_demo=is_demo(audit.state.policy),
+            at=audit.state.witness_state.at,
             size=None,
             shows_quotes=True,
         )
         self._rows: dict[str, ReleaseRow] = {}
+        directory.mkdir()
 
-    def draw_release(self, record: ReleaseRecord) -> tuple[str, bytes]:
-        """Return the file name and the content of a release's page."""
+    def add(self, record: ReleaseRecord) -> None:
+        """Write the page for one release."""
         view, row = ReleaseView(record), row_of(record)
         self._rows[view.name] = row
-        return self._frame.address_of(row), render("release", self._frame, page=view)
+        (self._directory / self._frame.address_of(row)).write_bytes(render("release", self._frame, page=view))
 
-    def find_row(self, release: str) -> ReleaseRow | None:
-        """Return the list row for ``PRODUCT@VERSION``, or None if that release's page was not rendered."""
-        return self._rows.get(release)
-
-    def draw_rest(
-        self,
-        period: str,
-        verdict: tuple[Severity, str],
-        notes: Mapping[str, Sequence[AuditNote]],
-        *,
-        changes: Sequence[AuditNote],
-        gaps: Sequence[str],
-        limits: Sequence[str],
-    ) -> Iterator[tuple[str, bytes]]:
-        """Yield the file names and contents of the audit, releases, and people pages, and the stylesheet.
-
-        Args:
-            period: A description of the audited period.
-            verdict: The severity and the one-line summary of the audit's result.
-            notes: The exceptions that the audit found, by heading.
-            changes: The routine changes to the policy.
-            gaps: Descriptions of what this audit could not check.
-            limits: Descriptions of what no audit of a log can show.
-        """
-        frame, rows = self._frame, sorted(self._rows.values(), key=lambda row: row.at, reverse=True)
-        pages: dict[str, dict[str, object]] = {
-            "audit": {
-                "period": period,
-                "verdict": verdict,
-                "notes": notes,
-                "changes": changes,
-                "gaps": gaps,
-                "limits": limits,
+    def finish(self, summary: AuditSummary) -> None:
+        """Write the audit, releases, and people pages and the stylesheet, after the last release."""
+        audit, period = self._audit, self._audit.period_text
+        self._write(
+            "audit",
+            period=period,
+            verdict=verdict_of(summary, audit),
+            notes={
+                QUERIES[name][0].heading: [*map(self._note, rows)]
+                for name, rows in summary.exceptions.items()
             },
-            "releases": {"period": period[0].upper() + period[1:], "rows": rows, "totals": add_up(rows)},
-            "people": {"page": OrganizationView(self._state, self._history)},
-        }
-        for name, values in pages.items():
-            yield frame.address(name), render(name, frame, **values)
-        yield "dashboard.css", (STATIC / "dashboard.css").read_bytes()
+            changes=[*map(self._note, summary.changes)],
+            gaps=find_gaps(audit),
+            limits=LIMITS,
+        )
+        releases = sorted(self._rows.values(), key=lambda row: row.at, reverse=True)
+        self._write("releases", period=period[0].upper() + period[1:], rows=releases, totals=add_up(releases))
+        self._write("people", page=OrganizationView(audit.state, audit.store))
+        (self._directory / "dashboard.css").write_bytes((STATIC / "dashboard.css").read_bytes())
+
+    def _write(self, name: str, **values: object) -> None:
+        (self._directory / self._frame.address(name)).write_bytes(render(name, self._frame, **values))
+
+    def _note(self, row: AuditRow) -> AuditNote:
+        return AuditNote(
+            at=row.at,
+            severity=row.severity,
+            message=row.message,
+            details=row.details,
+            wrote=row.wrote,
+            release=self._rows.get(str(row.cells.get("release", ""))),
+        )
