@@ -26,7 +26,7 @@ from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import check_digest, check_name, truncate_to_milliseconds
 from quorumseal.statements.calendar import BusinessCalendar, read_duration
-from quorumseal.statements.policy_settings import EVERYONE, PolicySettings, Target
+from quorumseal.statements.policy_settings import EVERYONE, REMOVED_LOCATION_KINDS, PolicySettings, Target
 from quorumseal.toml_settings import parse_toml
 
 MAX_POLICY_FILE_BYTES: Final = 1 << 20
@@ -230,6 +230,8 @@ def _read_target(name: str, fields: FieldReader) -> Target:
     fields.require_known("product", "files", "staging", "location", "publisher", *flags)
     given = {setting: fields.value(setting) for setting in fields.names()}
     target = Target.read(FieldReader({"files": [], **given, "name": name}, fields.where))
+    if (kind := str(target.location).partition(":")[0]) in REMOVED_LOCATION_KINDS:
+        raise FormatError(f"the target {target.name} has a {kind}: location, which is no longer supported")
     # A setting that is false is omitted, so that each target has only one signed form.
     return replace(
         target,

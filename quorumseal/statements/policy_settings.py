@@ -40,7 +40,10 @@ _PATTERN_PART: Final = r"[\w*!()+,=@^~][\w*!()+,=@^~.-]{0,254}"
 # only start the address, as it does in the name of a scoped npm package. The URL of a registry may follow.
 LOCATION: Final = r"[a-z][a-z0-9]{0,15}:@?\w[\w.~+:/-]{0,254}( https?://\w[\w.~+:/-]{0,254})?"
 REMOVED_LOCATION_KINDS: Final = ("crates", "github")
-"""The kinds that the monitor used to read. They are refused, so that nobody believes they are monitored."""
+"""The kinds that the monitor used to read. A policy file cannot name them.
+
+A signed policy with such a location stays readable, because verifiers read the targets of old bundles.
+"""
 _STATUS_URL: Final = r"https://[a-z0-9.-]{1,253}(:\d{1,5})?/[\w.~/-]{1,255}"
 _IMAGE_REPOSITORY: Final = r"(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+)(:[0-9]{1,5})?(/[a-z0-9][a-z0-9._-]*)+"
 MIN_KEY_THRESHOLD: Final = 2
@@ -145,8 +148,6 @@ class Target(JsonObject):
             raise FormatError(
                 f"the location of the target {self.name} must look like pypi:widget, without credentials"
             )
-        if (kind := str(self.location).partition(":")[0]) in REMOVED_LOCATION_KINDS:
-            raise FormatError(f"the target {self.name} has a {kind}: location, which is no longer supported")
         if bool(self.files) == (self.staging is not None):
             raise FormatError(f"the target {self.name} needs either files or, for an image, staging")
         if self.staging is not None and not re.fullmatch(
