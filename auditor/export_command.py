@@ -54,7 +54,7 @@ from quorumseal.statements.notes import find_ticket
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.context import AgentContext, open_context
+from signer_agent.context import AgentContext, open_agent_context
 
 ABOUT: Final = """\
 Write an audit pack to a new directory. The pack contains the whole log, and
@@ -136,10 +136,10 @@ def _stream(source: LogSource, options: Options) -> int:
         raise UserFacingError("usage.arguments", reason, next_step)
     position: int = options.position
     if options.follow:
-        with open_context(options) as context:
+        with open_agent_context(options) as context:
             follow_log(context, position)
     elif source.copy is None:
-        with open_context(options) as context, context.log():
+        with open_agent_context(options) as context, context.log():
             state, history = _read_all_logs(context)
             _check_position(position, state.size)
             write_entries(context.entries(position), position, history)

@@ -31,7 +31,7 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.trust_context import read_trust_file
-from signer_agent.context import AgentContext, open_context
+from signer_agent.context import AgentContext, open_agent_context
 
 
 class SourceOptions(AgentOptions, PeriodOptions):
@@ -111,7 +111,7 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
     trust = None if source.trust is None else read_trust_file(source.trust)
     with ExitStack() as stack:
         if source.copy is None:
-            context = stack.enter_context(open_context(options))
+            context = stack.enter_context(open_agent_context(options))
             pinned = trust.root if trust else context.pinned
             sync_error = _try_sync(context)
             earlier_logs_error = context.read_all_logs()
@@ -171,7 +171,7 @@ def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None
 
 def _find_pinned_root(options: SourceOptions) -> str:
     try:
-        with open_context(options) as context:
+        with open_agent_context(options) as context:
             return context.pinned
     except QuorumsealError:
         reason = "No trust file was specified. Anyone can fabricate a log, so the audit requires one"

@@ -156,7 +156,7 @@ class AgentContext:
 
 
 @contextmanager
-def open_context(options: AgentOptions) -> Iterator[AgentContext]:
+def open_agent_context(options: AgentOptions) -> Iterator[AgentContext]:
     """Open a context for one command, without an overall time limit for the coordinator.
 
     An audit reads the whole log. With a time limit, it could mistake data that it had no time to download

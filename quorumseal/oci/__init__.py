@@ -5,4 +5,6 @@
 and on ``credentials`` to find the user's login. On top of the client, ``image`` reads an image's platforms
 and configuration, and ``referrers`` reads and writes the files that a registry stores alongside an image. The
 coordinator never contacts a registry.
+
+``image_parser`` accepts only images that all container runtimes interpret in the same way.
 """

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.frozen import Frozen, Hidden
+from quorumseal.oci.errors import ImageError
 
 _MAX_FILE_BYTES: Final = 1 << 20
 _HELPER: Final = re.compile(r"[A-Za-z0-9._-]{1,64}")

@@ -3,8 +3,8 @@
 
 from collections.abc import Iterator
 
-from quorumseal.artifacts.image_parser import MANIFESTS, Descriptor, Image, Platform, read_image, refuse_image
 from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.oci.image_parser import MANIFESTS, Descriptor, Image, Platform, read_image, refuse_image
 from quorumseal.oci.reference import ImageReference
 from quorumseal.oci.registry import Repository
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage

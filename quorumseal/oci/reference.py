@@ -4,9 +4,9 @@
 import re
 from typing import Final
 
-from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.errors import quoted
 from quorumseal.frozen import Frozen
+from quorumseal.oci.errors import ImageError
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage
 
 _PART: Final = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"

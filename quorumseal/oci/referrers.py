@@ -12,8 +12,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import (
+from quorumseal.oci.errors import ImageError
+from quorumseal.oci.image_parser import (
     CONFIG,
     INDEX,
     MANIFEST,

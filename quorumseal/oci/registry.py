@@ -21,8 +21,10 @@ from typing import Any, Final
 from urllib.parse import quote, urlencode, urljoin
 
 from quorumseal.artifacts.downloads import is_allowed, is_public_address
-from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import (
+from quorumseal.frozen import Frozen, replace
+from quorumseal.oci.credentials import RegistryCredentials, find_credentials
+from quorumseal.oci.errors import ImageError
+from quorumseal.oci.image_parser import (
     INDEX,
     INDEXES,
     MANIFESTS,
@@ -32,8 +34,6 @@ from quorumseal.artifacts.image_parser import (
     read_manifest,
     read_object,
 )
-from quorumseal.frozen import Frozen, replace
-from quorumseal.oci.credentials import RegistryCredentials, find_credentials
 from quorumseal.oci.reference import ImageReference
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.statements.image_file_split import IMAGE_SCHEME

@@ -176,8 +176,7 @@ def make_record(
         ceremonies: The state of every request for the version, from oldest to newest. Must not be empty.
         state: The current state of the log.
         history: The log's earlier entries.
-        attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record severities
-        any
+        attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record marks any
             attachment that is absent as missing.
         at: The time at which to evaluate deadlines and validity.
     """

@@ -86,8 +86,8 @@ def download_artifact(
 
     Raises:
         QuorumsealError: ``storage.missing`` if the coordinator does not have the file, ``storage.damaged`` if
-            it sent other bytes, ``storage.local_space`` if the file cannot be saved, ``storage.local_space``
-            if the file is larger than ``room`` bytes, or a connection error.
+            it sent other bytes, ``storage.local_space`` if the file cannot be saved or
+            is larger than ``room`` bytes, or a connection error.
     """
     try:
         with Path(path).open("a+b") as file:

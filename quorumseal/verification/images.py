@@ -9,13 +9,13 @@ case covers that matching.
 from collections.abc import Iterable
 from typing import Final
 
-from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
 from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
+from quorumseal.oci.errors import ImageError
 from quorumseal.oci.reference import ImageReference, find_reference, read_reference, tag_fits
 from quorumseal.oci.referrers import fetch_attachments
 from quorumseal.oci.registry import Repository

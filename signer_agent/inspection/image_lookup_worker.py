@@ -12,11 +12,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import Image
 from quorumseal.errors import FormatError
 from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.oci.errors import ImageError
 from quorumseal.oci.image import describe_image, inspect_image, requested_image
+from quorumseal.oci.image_parser import Image
 from quorumseal.oci.reference import ImageReference, read_reference
 from quorumseal.oci.registry import Allowlist, Repository
 from quorumseal.proofs.strict_json.values import check_artifact_name

@@ -25,7 +25,7 @@ from quorumseal.terminal.csv_output import Cell, csv_line
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.context import open_context
+from signer_agent.context import open_agent_context
 from signer_agent.monitor.advice import draw_finding
 from signer_agent.monitor.check import Monitor, Report, open_monitor
 from signer_agent.monitor.fetcher import Fetcher
@@ -106,7 +106,7 @@ def run(options: Options) -> int:
         # A scheduled command must keep checking this file after its owner has joined an organization.
         own_options += f" --shipped {shell_quote(path)}"
     else:
-        with open_context(options) as context:
+        with open_agent_context(options) as context:
             report = (monitor := open_monitor(context, token_files)).check(context)
     again = f"quorumseal monitor{own_options}{home_option(options.typed)}"
     if options.accept:

@@ -24,8 +24,6 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final, TypeAlias
 
-from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import INDEXES, objects_in, read_descriptor
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
@@ -35,7 +33,9 @@ from quorumseal.kernel.trust_file import read_trust
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.messages.errors import explain_to_member
 from quorumseal.oci import referrers
+from quorumseal.oci.errors import ImageError
 from quorumseal.oci.image import inspect_image
+from quorumseal.oci.image_parser import INDEXES, objects_in, read_descriptor
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Allowlist, FetchedManifest, Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE

@@ -9,9 +9,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from urllib.parse import parse_qs, urlsplit
 
-from quorumseal.artifacts.image_parser import INDEX
 from quorumseal.frozen import Frozen
 from quorumseal.frozen import field as value_field
+from quorumseal.oci.image_parser import INDEX
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import FetchedManifest, Repository
 from tests.harness.web import QuietHandler, http_server

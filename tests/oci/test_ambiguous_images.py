@@ -5,8 +5,8 @@ from base64 import b64encode
 
 import pytest
 
-from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import Image, read_image
+from quorumseal.oci.errors import ImageError
+from quorumseal.oci.image_parser import Image, read_image
 from tests.oci.hostile_images import ATTACKS, BASE, IN_TOTO, NO_PLATFORM, STATEMENT, ImageDraft, LayerDraft
 
 

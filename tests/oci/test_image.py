@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from quorumseal.artifacts.image_parser import INDEX, MANIFEST, MAX_PLATFORMS, Image
 from quorumseal.oci.image import describe_image, inspect_image, requested_image
+from quorumseal.oci.image_parser import INDEX, MANIFEST, MAX_PLATFORMS, Image
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import FetchedManifest
 from quorumseal.statements.image_file_split import digest_text

@@ -8,10 +8,10 @@ from urllib.parse import quote
 
 import pytest
 
-from quorumseal.artifacts.image_parser import INDEX, MANIFEST, MAX_MANIFEST_BYTES
 from quorumseal.errors import QuorumsealError
 from quorumseal.oci import referrers
 from quorumseal.oci import registry as registries
+from quorumseal.oci.image_parser import INDEX, MANIFEST, MAX_MANIFEST_BYTES
 from quorumseal.oci.referrers import (
     add_signature,
     fetch_attachments,

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import INDEX, MAX_MANIFEST_BYTES
 from quorumseal.oci.credentials import RegistryCredentials
+from quorumseal.oci.errors import ImageError
+from quorumseal.oci.image_parser import INDEX, MAX_MANIFEST_BYTES
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import FetchedManifest, Repository
 from quorumseal.proofs.strict_json.values import digest_of

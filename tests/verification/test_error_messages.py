@@ -17,7 +17,7 @@ POSITION_OF_CODE = {"require": 1, "QuorumsealError": 0, "__init__": 0}
 
 def errors_in_source() -> Iterator[tuple[str, set[str]]]:
     """Yield each error code with the names of its facts, skipping the module that only witnesses load."""
-    directories = (PACKAGE / name for name in ("kernel", "proofs", "consumer"))
+    directories = (PACKAGE / name for name in ("kernel", "proofs", "verification"))
     for file in (
         PACKAGE / "errors.py",
         *(path for directory in directories for path in directory.rglob("*.py")),

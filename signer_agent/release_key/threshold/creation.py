@@ -33,7 +33,7 @@ from quorumseal.statements.policy_settings import (
     KeyShareHolders,
 )
 from quorumseal.terminal.screen import Screen
-from signer_agent.context import AgentContext, open_context
+from signer_agent.context import AgentContext, open_agent_context
 from signer_agent.organization.edit_command import propose_policy
 
 MAX_WAIT_SECONDS: Final = 150.0
@@ -72,7 +72,7 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
     """
     names, products = options.holders or frozenset(), frozenset({product})
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
-    with open_context(options) as context:
+    with open_agent_context(options) as context:
         with context.log() as (state, _):
             config = policy_config_of(state.root, state.policy)
             former = require_readable(state.settings).holders

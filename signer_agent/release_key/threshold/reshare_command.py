@@ -27,7 +27,7 @@ from quorumseal.statements.notes import require_readable
 from quorumseal.statements.policy_settings import KeyShareHolders, agent_keys_of
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from signer_agent.context import AgentContext, open_context
+from signer_agent.context import AgentContext, open_agent_context
 from signer_agent.organization.edit_command import propose_policy
 from signer_agent.release_key.threshold.creation import (
     HolderOptions,
@@ -52,7 +52,7 @@ class Options(HolderOptions):
 
 
 def run(options: Options) -> int:
-    with open_context(options) as context:
+    with open_agent_context(options) as context:
         with context.log() as (state, history):
             holders = require_readable(state.settings).holders
             policies = [policy.policy for policy in all_policies(history)]

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import Mock, patch
 
-from quorumseal.artifacts.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.oci.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import arrange_findings, read_findings, write_findings
 from quorumseal.record.severity import Severity

@@ -8,9 +8,9 @@ from functools import partial
 from io import BytesIO
 from typing import Final
 
-from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.oci import referrers
 from quorumseal.oci.image import inspect_image
+from quorumseal.oci.image_parser import INDEX, MANIFEST
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.fuzz.target import Target, check_honest, refusing

@@ -14,10 +14,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 from cryptography.hazmat.primitives.hashes import SHA256
 
-from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.errors import QuorumsealError
 from quorumseal.interop.oidc_token import fetch_keys, open_token
 from quorumseal.interop.rfc3161 import open_timestamp_response
+from quorumseal.oci.image_parser import INDEX, MANIFEST
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of

@@ -224,7 +224,7 @@ class MonitorHarness:
         patch.setenv("DOCKER_CONFIG", str(directory))
         patch.delenv("QUORUMSEAL_HOME", raising=False)
         patch.setattr("signer_agent.monitor.check.datetime", SimpleNamespace(now=lambda _: self.org.now))
-        patch.setattr("signer_agent.monitor.command.open_context", lambda _: nullcontext(self))
+        patch.setattr("signer_agent.monitor.command.open_agent_context", lambda _: nullcontext(self))
 
     def read_all_logs(self) -> None:
         pass
