@@ -2,16 +2,16 @@
 """The entry point of the ``quorumseal`` command and of ``python -m quorumseal``."""
 
 import sys
-from importlib import import_module
 
 
 def main() -> None:
     """Run the command-line interface, and exit the process."""
     # msgspec imports typing_extensions if it is installed, and otherwise uses the standard library. That
-    # import would make ``verify`` a tenth slower, so the module is hidden while msgspec loads (ADR 32).
+    # import would make ``verify`` about 9% slower, so the module is hidden while msgspec loads (ADR 32).
     if "typing_extensions" not in sys.modules:
         sys.modules["typing_extensions"] = None  # type: ignore[assignment]
-        import_module("msgspec")
+        import msgspec  # noqa: F401
+
         del sys.modules["typing_extensions"]
     from quorumseal.cli.main import entry
 

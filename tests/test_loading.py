@@ -9,7 +9,7 @@ from quorumseal.cli.command_table import COMMANDS
 from tests.harness.process_org import ProcessOrg
 
 MAX_COMMANDS = 48
-UNWANTED = {"coordinator", "jwt", "auditor", "sqlalchemy", "tarfile", "xml", "zipfile"}
+UNWANTED = {"coordinator", "jwt", "auditor", "sqlalchemy", "tarfile", "tomlkit", "xml", "zipfile"}
 
 
 @pytest.mark.slow

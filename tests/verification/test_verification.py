@@ -65,6 +65,7 @@ print(json.dumps([*sys.modules.keys() - before]))
     assert "quorumseal.kernel.verifier" in loaded
     unwanted = {
         "grpc",
+        "tomlkit",
         "signer_agent",
         "quorumseal.kernel.witness_checks",
         "quorumseal.system.http_client",
