@@ -13,7 +13,7 @@ place to start reading. The writer uses ``log`` for the Merkle tree and for roll
 ``storage`` for the database. ``publishing`` follows the writer and produces bundles and the status file.
 
 ``artifacts`` stores uploaded release files. The ``dashboard``, ``notifications``, and ``release_key``
-packages run in background threads, on the basis of ``services``.
+packages run in background threads, and reach the log through ``services``.
 
 ``server`` assembles these parts into a running process, ``process`` has utilities such as the clock and
 logging, and ``commands`` implements the commands that the server's operator runs.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The agent, which is the client program that each signer runs on their own computer.
 
-The agent holds the signer's keys and keeps a verified copy of the whole transparency log, called the replica.
+The agent holds the signer's keys and keeps a verified copy of the transparency log, called the replica.
 It shows a person what they are about to sign, and it signs only what it has shown. The agent does not trust
 the coordinator, so the status of a release always comes from the replica.
 

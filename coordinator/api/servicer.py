@@ -72,8 +72,8 @@ _QUOTA: Final = "attached"
 Answer: TypeAlias = Callable[[Any, ConcurrencySlot], Awaitable[Message]]
 _Result = TypeVar("_Result")
 
-MAX_STATEMENT_BYTES: Final = MIB
-MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
+MAX_ENVELOPE_BYTES: Final = MIB
+MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_ENVELOPE_BYTES
 _TRANSFER_THREADS: Final = 16
 _COSIGN_COST: Final = 1e-3
 """The estimated CPU seconds that the writer needs for one cosignature."""
@@ -205,7 +205,7 @@ class CoordinatorServicer:
 
     async def _submit_statement(self, request: wire.SubmitStatementRequest, slot: ConcurrencySlot) -> Message:
         """Accept a signed statement from any member, so that members can submit for air-gapped signers."""
-        require(request.statement.ByteSize() <= MAX_STATEMENT_BYTES, "limit.size")
+        require(request.statement.ByteSize() <= MAX_ENVELOPE_BYTES, "limit.size")
         envelope = read_envelope(request.statement)
         sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
         attachments = {attachment.digest: attachment for attachment in sent}

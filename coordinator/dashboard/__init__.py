@@ -12,7 +12,8 @@ thread of ``render_pool``.
 The dashboard runs inside the coordinator's process, so each of these layers limits the resources that a
 visitor can use. ``cpu_budget`` limits the CPU time of every thread, however cheap or expensive a request is.
 
-A sign-in of our own would have to be as good as that of an authenticating proxy. The coordinator cannot
-detect such a proxy, so the operator declares it with ``behind_sign_in``. Unexpected hosts are rejected to
-prevent DNS rebinding. Pages never link to a requester's URLs or evidence files, which are untrusted.
+The dashboard has no sign-in of its own, because that would have to be as good as that of an authenticating
+proxy. The coordinator cannot detect such a proxy, so the operator declares it with ``behind_sign_in``.
+Unexpected hosts are rejected to prevent DNS rebinding. Pages never link to a requester's URLs or evidence
+files, which are untrusted.
 """

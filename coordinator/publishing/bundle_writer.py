@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps the bundles and the status file in each publish directory up to date, and retries after failures.
 
-This module also writes published files to a directory atomically and durably.
+Each directory or bucket has its own thread. The thread writes the status file, each new bundle with its
+sidecar files, and then a bookmark from which it can resume. Files in a directory are replaced atomically.
 """
 
 import os

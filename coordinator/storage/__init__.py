@@ -13,4 +13,6 @@ Several coordinators can share a PostgreSQL database. ``writer_lock`` ensures th
 and ``postgresql`` has the queries that show which are connected. ``restore_detection`` and the replication
 queries in ``postgresql`` provide the facts that distinguish a failover from a restore. ``database_copy``
 copies a whole database for backups and restores.
+
+``bucket`` is the client for S3-compatible object storage.
 """

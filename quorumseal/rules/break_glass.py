@@ -12,7 +12,8 @@ quorum is easier to abuse, so each stage of an emergency has a limit:
 3. *Veto window.* When the quorum is complete, the coordinator waits until ``find_end_of_veto_window`` before
    it commits the release. One rejection by someone with a veto role ends the request.
 4. *Use.* The release gets an ordinary bundle, which a verifier accepts only if its user has allowed
-   break-glass releases, and only until the release ``has_expired``. A release key never signs it.
+   break-glass releases, and only until it expires. ``has_expired`` predicts that result for screens.
+   A release key never signs it.
 5. *Ratification.* To keep the release valid, the regular quorum approves a regular request for the same
    version and files (``find_ratification_time``).
 6. *Report.* Someone must sign an incident report (``reports_due``).
@@ -20,8 +21,8 @@ quorum is easier to abuse, so each stage of an emergency has a limit:
    release as an exception, even if it was ratified and reported.
 
 Verifiers enforce the quorum, the vetoes in the bundle, the ban on passkeys, and the duration themselves. The
-quota, the veto window, and the report are not part of format 1. A hostile coordinator can ignore those three
-limits, and the audit then reports a rule violation.
+quota, the veto window, and the report are not part of the signed format. A hostile coordinator can ignore
+those three limits, and the audit then reports a rule violation.
 """
 
 from datetime import datetime, timedelta

@@ -29,7 +29,7 @@ from quorumseal.replay.policy_lookup import find_first_position, load_policy
 from quorumseal.statements.size_limits import payload_bytes
 
 MAX_RECENT_BYTES: Final = 2 << 20
-"""The size limit for unwitnessed ceremonies in a status file. They get less if the file is nearly full."""
+"""The size limit for unwitnessed ceremonies in a status file. It is lower if the file is nearly full."""
 
 Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 """Returns a Merkle inclusion proof, given the position of a log's first entry, an index, and a tree size."""

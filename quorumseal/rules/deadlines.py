@@ -3,8 +3,8 @@
 
 A request has two time limits, and the requester signs both. The *deadline* is the time by which the quorum
 must approve. It comes from ``--deadline`` or from the policy, and the coordinator enforces it. The *expiry*
-is the limit to which the deadline can be extended. It is part of format 1, so witnesses and verifiers enforce
-it too. A hostile coordinator can therefore ignore a deadline, but not an expiry.
+is the limit to which the deadline can be extended. It is part of the signed format, so witnesses and
+verifiers enforce it too. A hostile coordinator can therefore ignore a deadline, but not an expiry.
 
 1. When a request arrives, ``check_request_in_time`` requires a deadline that is in the future and no later
    than the expiry.
@@ -18,10 +18,10 @@ it too. A hostile coordinator can therefore ignore a deadline, but not an expiry
 5. Otherwise, ``find_timed_end`` ends the request as expired. That is final, and a new request needs new
    approvals. A timeout never approves a request that lacks its quorum.
 
-No timer is stored. The coordinator's writer (``coordinator.writer.writer``) waits for the earliest
-``scheduled_end`` of the open requests, and then calls ``CoordinatorStateMachine.process_timers``. Because
-that time is derived from the log, a restart or a failover cannot lose it. The audit runs the same functions
-to detect a coordinator that ignored a deadline.
+No timer is stored. The coordinator's writer (``coordinator.writer.writer``) checks every second for the
+earliest ``scheduled_end`` of the open requests, and then calls ``CoordinatorStateMachine.process_timers``.
+Because that time is derived from the log, a restart or a failover cannot lose it. The audit runs the same
+functions to detect a coordinator that ignored a deadline.
 """
 
 from datetime import datetime
@@ -66,7 +66,7 @@ def check_not_expired(ceremony_state: CeremonyState, *, at: datetime) -> None:
 
 
 def find_timed_end(ceremony_state: CeremonyState, state: LogState, *, at: datetime) -> EndReason | None:
-    """Return whether an open ceremony is committed or expires at ``at``, or None if it still has time."""
+    """Return ``COMMITTED`` or ``EXPIRED`` if an open ceremony is due at ``at``, or else None."""
     commit_time = commits_at(ceremony_state, state)
     if at >= commit_cutoff(ceremony_state.ceremony):
         return EndReason.EXPIRED

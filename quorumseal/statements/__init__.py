@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What people sign in addition to format 1, and the limits on what they may sign.
+"""What people sign in addition to what verifiers check, and the limits on what they may sign.
 
 Signed documents have a ``notes`` field that the kernel ignores. ``notes`` defines that field for statements,
 where it carries a request's deadline, for example. It also defines *declarations*, such as deadline

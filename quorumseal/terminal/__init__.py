@@ -6,7 +6,7 @@ Text written by someone else, such as a file name or a requester's reason, must 
 ``untrusted_text``, so that an attacker cannot use the text to imitate Quorumseal's own output.
 ``formatting`` and ``times`` format counts, lists of names, sizes, and dates.
 
-The remaining modules draw complete screens. ``record_screen`` draws a release record (see
-``quorumseal.record``) with its findings and its timeline, and starts it with the sentence from
+The remaining modules draw screens, parts of screens, and CSV tables. ``record_screen`` draws a release record
+(see ``quorumseal.record``) with its findings and its timeline, and starts it with the sentence from
 ``summary_line``. ``error_screen`` draws the error that ends a failed command.
 """

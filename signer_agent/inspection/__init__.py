@@ -9,9 +9,9 @@ Theory of operation
 
 An approver cannot read a whole release, but can usually read what changed. Most supply-chain attacks add
 something that the previous release did not have, such as an install script, a dependency, or a line of
-obfuscated code. This package finds what a release adds and reports them as *findings*. A finding has a stable
-code, a severity, one line of text, and quotes from the release. Critical findings and warnings must be
-accepted explicitly by the approver. The findings are signed together with the approver's decision.
+obfuscated code. This package finds what a release adds, and reports those additions as *findings*. A finding
+has a stable code, a severity, one line of text, and quotes from the release. Critical findings and warnings
+must be accepted explicitly by the approver. The findings are signed together with the approver's decision.
 
 An inspection has three stages: reading the artifacts, comparing them, and merging the findings. First, the
 readers in ``formats`` turn each artifact into an *inventory*: the name, size, digest, and mode of every file,
@@ -56,8 +56,8 @@ process that has access to the signing key. For each review, the agent starts ``
 process. The inspector forks a sandboxed process for each artifact, for each comparison, and for the evidence
 (see ``sandbox`` and ADR 16). A sandboxed process has limits on time and memory and, on Linux, can make almost
 no system calls. A compromised sandboxed process can return false findings, but it cannot mark anything as
-verified. On Windows, which cannot fork, each of these processes is a new interpreter. Neither there nor on
-macOS is it kept from the user's files or the network (ADR 16).
+verified. On Windows, which cannot fork, each of these processes is a new interpreter. On Windows and macOS,
+these processes can access the user's files and the network (ADR 16).
 
 The sandbox restricts how code can be written, and does not cover all of the inspection. A sandboxed process
 cannot import modules, so decoders must be loaded before the fork. The Sigstore library and the registry

@@ -6,7 +6,7 @@ Theory of operation
 
 An agent does not trust the coordinator. A malicious coordinator could lie about a release's status, show
 different histories to different signers, or discard a rejection. Each agent therefore downloads the whole
-log, verifies every entry with the same rules that the coordinator uses (``quorumseal.rules``), and computes
+log, verifies every entry with the same rules that the coordinator uses (``quorumseal.replay``), and computes
 the current state itself. The local copy of the log is called the replica. Commands read from the replica,
 and a replica can also be exported to restore a coordinator that has lost data.
 

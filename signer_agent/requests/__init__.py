@@ -7,4 +7,6 @@ and sends it. ``extend``, ``remind``, ``cancel``, and ``report`` sign a statemen
 
 ``reapproval`` implements ``--reapprove``, which repeats many requests or approvals at once after a key is
 revoked or the policy changes. It uses ``resumption`` for requests that a policy change interrupted.
+
+``as_job`` requests a release for a CI job, and ``publish_command`` asks the publisher to deliver a release.
 """

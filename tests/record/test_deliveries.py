@@ -7,7 +7,7 @@ from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import publish, report, with_targets
 
 
-def test_a_record_has_deliveries_only_after_the_approval() -> None:
+def test_a_record_lists_deliveries_to_registries_only_after_the_release_is_approved() -> None:
     org = org_with_findings(**with_targets(location="pypi:widget"))
     request = org.submit_request()
     assert org.record().deliveries == ()

@@ -27,7 +27,9 @@ def errors_in_source() -> Iterator[tuple[str, set[str]]]:
                 continue
             position = POSITION_OF_CODE.get(ast.unparse(node.func).rpartition(".")[2])
             if position is not None and isinstance(code := node.args[position], ast.Constant):
-                yield str(code.value), {keyword.arg for keyword in node.keywords if keyword.arg}
+                facts = {keyword.arg for keyword in node.keywords if keyword.arg}
+                # An image has no path, so its verifier supplies that fact for all of its errors.
+                yield str(code.value), facts | ({"path"} if file.name == "images.py" else set())
 
 
 def test_every_raised_error_has_a_message_template_that_its_facts_can_fill() -> None:

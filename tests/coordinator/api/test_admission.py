@@ -12,7 +12,7 @@ import grpc
 import pytest
 
 from coordinator.api.dispatch import CallDispatcher
-from coordinator.api.servicer import MAX_STATEMENT_BYTES
+from coordinator.api.servicer import MAX_ENVELOPE_BYTES
 from coordinator.process.limits import Limits
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import sign_payload
@@ -40,7 +40,7 @@ def wait_for_log(grpc_org: GrpcOrg) -> bytes:
 
 
 def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(grpc_org: GrpcOrg) -> None:
-    statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
+    statement = write_envelope(sign_payload(bytes(MAX_ENVELOPE_BYTES), secret("rita")))
     message = wire.SubmitStatementRequest(statement=statement).SerializeToString()
     assert error_of(call_raw_rpc, grpc_org, "SubmitStatement", message).code == "limit.size"
     assert not grpc_org.state.open_ceremonies

@@ -201,7 +201,7 @@ def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
 RECOVER = "coordinator restore a.transfer b.transfer --new-log --no-status --listen 127.0.0.1:0"
 
 
-def test_a_new_log_keeps_the_blocks_from_both_sides_of_a_split_view() -> None:
+def test_a_new_log_keeps_the_blocked_keys_from_both_sides_of_a_split_view() -> None:
     org = org_of_yesterday()
     other = branch_of(org)
     org.block("dan", "alice bob")

@@ -458,7 +458,9 @@ def test_doctor_fails_if_commits_wait_for_another_replica_than_the_connected_one
         cluster.replicate_synchronously()
 
 
-def test_a_server_that_hides_its_timeline_is_served_with_a_warning(cluster: Cluster) -> None:
+def test_coordinator_runs_and_doctor_warns_if_postgresql_hides_its_replication_timeline(
+    cluster: Cluster,
+) -> None:
     cluster.query("CREATE USER limited; GRANT CREATE ON SCHEMA public TO limited")
     cluster.query("REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC")
     set_up_with_log(f"--database {cluster.url.replace('quorumseal@', 'limited@')}")

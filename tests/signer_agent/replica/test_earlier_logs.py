@@ -162,7 +162,7 @@ def test_an_auditor_who_joins_late_reads_everything(old: CliOrg) -> None:
     assert "1.0" in old.run("erin", "audit query releases", exit_code=None).text
 
 
-def test_entries_are_not_numbered_from_the_middle_after_a_failed_download(old: CliOrg) -> None:
+def test_audit_export_prints_no_entries_if_an_earlier_log_cannot_be_downloaded(old: CliOrg) -> None:
     old.link.change_page = alter_first_log
     assert old.run("dan", "audit export --entries", exit_code=3).out == ""
 
