@@ -228,7 +228,7 @@ def open_agent_factory(directory: Path, **changes: Any) -> Iterator[AgentFactory
 
 
 def code_of(action: Callable[[], object]) -> str | None:
-    """Call ``action``, and return the code of the error that it raises, or None if it succeeds."""
+    """Call ``action``, and return the code and cause of the error that it raises, or None if it succeeds."""
     try:
         action()
     except QuorumsealError as error:

@@ -75,7 +75,8 @@ class Load:
     def _follow(self) -> None:
         with self._site.agent("alice") as agent:
             while not self._over.wait(0.1):
-                assert code_of(lambda: agent.sync(wait_seconds=1)) in (None, UNREACHABLE)
+                code = code_of(lambda: agent.sync(wait_seconds=1))
+                assert code is None or code.split()[0] == UNREACHABLE
 
 
 def kill(site: CoordinatorCluster, _: Load) -> None:

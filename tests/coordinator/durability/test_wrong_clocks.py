@@ -43,7 +43,8 @@ def test_a_wrong_or_jumping_clock_stops_writes_and_causes_no_request_timeout(
 
     def check_nothing_is_written(alarms: int) -> None:
         eventually(lambda: code_of(transport.get_pending) == "caller.clock")
-        assert code_of(lambda: transport.submit(approved, ())) in ("caller.clock", UNREACHABLE)
+        code, *_ = str(code_of(lambda: transport.submit(approved, ()))).split()
+        assert code in ("caller.clock", UNREACHABLE)
         eventually(lambda: site.running_log("one").count("Writing is suspended") >= alarms)
         time.sleep(1.5)  # The writer checks its timers every second, even without a caller.
         assert stored_size(site) == size
