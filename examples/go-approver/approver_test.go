@@ -324,7 +324,7 @@ func TestTheTokenAndTheApprovalMatchTheGuide(t *testing.T) {
 	findings := append([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}, ownCopies...)
 	approval := must(encode("approval", decision{
 		Signer: "bob", SignedAt: now.Format(timeLayout), Roles: []string{"security"}, Checks: []string{"scan"},
-		Request: "sha256:e78a8c832b01d824d55ce8cc6e51744d0b2e37901924db0d17e10a1f73c2d63d",
+		Request: "sha256:5ee02614ad843d7d710d330cac4dc67470b1fa2723fd6e9782ce1753c042025e",
 		Notes:   map[string]string{"findings": digest(findings), "organization": "acme", "product": "widget"},
 	}, []subject{widget}))
 	signature := base64.StdEncoding.EncodeToString(ed25519.Sign(signingKey, message(approval)))

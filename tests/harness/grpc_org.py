@@ -38,7 +38,7 @@ from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
-from quorumseal.rpc.errors import ERROR_TRAILER
+from quorumseal.rpc.errors import ERROR_TRAILER, read_error
 from quorumseal.rpc.grpc_client import connect
 from quorumseal.rpc.invitations import SERVER_NAME, Invitation, certificate_fingerprint
 from quorumseal.rpc.protobuf_conversion import SERVICE
@@ -211,7 +211,9 @@ def call_raw_rpc(
     except grpc.RpcError as error:
         trailers: Any = error.trailing_metadata()
         code = (error.details() or "").partition(":")[0] if ERROR_TRAILER in dict(trailers) else ""
-        raise QuorumsealError(code, status=error.code().name) from None
+        cause = read_error(dict(trailers).get(ERROR_TRAILER, b"")).cause
+        facts = {"cause": cause} if cause else {}
+        raise QuorumsealError(code, status=error.code().name, **facts) from None
     return answer
 
 

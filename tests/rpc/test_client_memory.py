@@ -17,7 +17,7 @@ from quorumseal.rpc.transport import CoordinatorTimeBudget
 with closing(ChannelPool("127.0.0.1:1", b"unused", "acme", "header", 0, CoordinatorTimeBudget())):
     thread = Thread(target=bytearray, args=(4096,))
     thread.start()
-    join_thread(thread)
+    thread.join(60)
     ctypes.CDLL(None).malloc_stats()
 """
 
