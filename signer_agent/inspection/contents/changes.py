@@ -364,7 +364,10 @@ def _find_saved_image(both: _Comparison) -> Iterator[Finding]:
     All other rules apply too, so that an attacker gains nothing by disguising a package as an image.
     """
     is_flat_tar = both.new.format is ArchiveFormat.ARCHIVE and both.new.top_directory in ("", "./")
-    if is_flat_tar and both.new.files.keys() & {"oci-layout", "index.json", "manifest.json", "repositories"}:
+    has_index = both.new.files.keys() & {"oci-layout", "index.json", "manifest.json", "repositories"}
+    # Docker's oldest format has no index, and only a directory for each layer.
+    has_layer = any(re.fullmatch(r"([^/]+/)?layer\.tar", name) for name in both.new.files)
+    if (is_flat_tar and has_index) or has_layer:
         text = "The archive may hold a container image, whose contents were not inspected"
         yield Finding(code="saved-image", severity=Severity.UNKNOWN, message=text)
 

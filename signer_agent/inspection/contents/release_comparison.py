@@ -50,28 +50,6 @@ def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until
     yield from _report_images(inputs)
 
 
-def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
-    """Say that images are not inspected, and warn about an image without a counterpart in the baseline."""
-    names, baseline = _image_names(inputs.artifacts), inputs.baseline
-    if names:
-        text = "The contents of container images were not inspected"
-        yield Finding(code="image-not-inspected", severity=Severity.UNKNOWN, message=text, details=names)
-    if baseline:
-        earlier = _image_names(baseline.artifacts)
-        is_only_pair = len(names) == len(earlier) == 1
-        if not is_only_pair and (added := [name for name in names if name not in earlier]):
-            yield warning("new-artifact", f"New image that was not in version {baseline.version}", added)
-
-
-def _image_names(artifacts: Sequence[LocalFile]) -> tuple[str, ...]:
-    subjects = (
-        Subject(name=file.name, digest=Sha256(sha256=bytes.fromhex(file.sha256)), uri=file.uri)
-        for file in artifacts
-        if file.uri
-    )
-    return tuple(image.name for image in images_in(subjects))
-
-
 def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
     return [file for file in artifacts if file.uri is None]
 
@@ -168,3 +146,38 @@ def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
 def _by_unversioned_name(artifacts: Sequence[LocalFile], version: str) -> dict[str, LocalFile]:
     pattern = re.compile(rf"(?<![0-9A-Za-z.])v?{re.escape(version.removeprefix('v'))}(?![0-9A-Za-z])")
     return {pattern.sub("*", file.name): file for file in _files_in(artifacts)}
+
+
+def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
+    """Say that images are not inspected, and warn about an image or a platform that the baseline lacks."""
+    images, baseline = _platforms_by_image(inputs.artifacts), inputs.baseline
+    if images:
+        text = "The contents of container images were not inspected"
+        yield Finding(
+            code="image-not-inspected", severity=Severity.UNKNOWN, message=text, details=tuple(images)
+        )
+    if baseline is None:
+        return
+    earlier = _platforms_by_image(baseline.artifacts)
+    if len(images) == len(earlier) == 1:  # A release's only image may have moved to another repository.
+        earlier = dict(zip(images, earlier.values(), strict=True))
+    for name, platforms in images.items():
+        if name not in earlier:
+            yield warning("new-artifact", f"New image that was not in version {baseline.version}", [name])
+        elif added := sorted(platforms - earlier[name]):
+            yield label_finding(
+                warning("new-platform", "New platform that the previous image did not list", added), name
+            )
+
+
+def _platforms_by_image(artifacts: Sequence[LocalFile]) -> dict[str, set[str]]:
+    """Return the platforms that each image's index lists, by the name of the image."""
+    subjects = (
+        Subject(name=file.name, digest=Sha256(sha256=bytes.fromhex(file.sha256)), uri=file.uri)
+        for file in artifacts
+        if file.uri
+    )
+    return {
+        image.name: {subject.name.removeprefix(f"{image.name}/") for subject in image.subjects[1:]}
+        for image in images_in(subjects)
+    }
