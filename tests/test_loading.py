@@ -2,6 +2,8 @@
 """Limits the code that is loaded into a process that opens a signing key, and the number of commands."""
 
 import re
+import subprocess
+import sys
 
 import pytest
 
@@ -32,3 +34,15 @@ def test_approve_loads_no_reader_of_archives_or_reports(team: ProcessOrg) -> Non
 
 def test_the_number_of_commands_stays_within_its_limit() -> None:
     assert len(COMMANDS) <= MAX_COMMANDS
+
+
+@pytest.mark.slow
+def test_commands_of_an_air_gapped_agent_load_without_the_network_libraries() -> None:
+    program = """
+import sys
+sys.modules.update(dict.fromkeys(["google", "grpc", "jwt", "sqlalchemy"]))
+from quorumseal.cli.command_table import load_command
+for name in ("approve", "join", "key offline", "policy check", "policy edit", "policy show", "policy sign"):
+    load_command(name)
+"""
+    subprocess.run([sys.executable, "-c", program], check=True, timeout=60)

@@ -40,7 +40,7 @@ from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.statement_checks import check_statement, read_statement
 from quorumseal.rpc.auth_tokens import AuthToken
 from quorumseal.rpc.invitations import read_invitation
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposals import (
     Enrollment,

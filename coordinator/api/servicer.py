@@ -40,12 +40,12 @@ from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony, newest_releases
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rpc.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
     at_most,
     read_envelope,
-    read_object,
     write_envelope,
 )
 from quorumseal.rpc.transport import ArtifactChunk, PublishedRelease

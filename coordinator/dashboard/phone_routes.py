@@ -44,7 +44,7 @@ from quorumseal.replay.log_state import LogState, get_ceremony_state
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.replay.statement_checks import find_decided_request
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.attachments import Attachment

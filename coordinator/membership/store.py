@@ -14,7 +14,7 @@ from quorumseal.kernel.signers import MAX_SIGNERS, Key
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Name, Origin
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.proposals import Enrollment, Proposal
 
 INVITATION_LIFETIME: Final = timedelta(days=7)

@@ -42,7 +42,7 @@ from quorumseal.release_key.threshold_protocol import (
 )
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import all_policies
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.statements.notes import Unreadable, require_readable
 from quorumseal.system.services import reporting
 

@@ -23,7 +23,7 @@ from quorumseal.release_key.threshold_protocol import (
     HoldersMissingError,
     write_message,
 )
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 
 MAX_RESPONSE_SECONDS: Final = 5.0
 """How long to wait for a response. A holder who does not respond is excluded from the next attempt."""

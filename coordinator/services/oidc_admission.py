@@ -48,7 +48,8 @@ from quorumseal.proofs.strict_json.values import (
 )
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.replay.log_state import LogState
-from quorumseal.rpc.protobuf_conversion import at_most, read_object
+from quorumseal.rpc.json_messages import read_object
+from quorumseal.rpc.protobuf_conversion import at_most
 from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.approval_renewal import draft_resumed_request, find_interrupted, first_requested_at

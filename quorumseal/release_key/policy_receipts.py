@@ -17,7 +17,7 @@ from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject
 from quorumseal.replay.log_state import LogState
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.statements.notes import Unreadable
 
 RECEIPTS_CALL: Final = "policy-receipts"

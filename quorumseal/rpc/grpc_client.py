@@ -24,12 +24,12 @@ from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonic
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rpc.artifact_transfer import upload_release
 from quorumseal.rpc.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rpc.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
     at_most,
     read_envelope,
-    read_object,
     write_duration,
     write_envelope,
 )

@@ -6,11 +6,7 @@ from datetime import timedelta
 from typing import Any, Final, TypeVar
 
 from quorumseal.errors import FormatError
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature
-from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.proofs.strict_json.objects import JsonObject
-from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import check_digest
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 
@@ -19,7 +15,6 @@ MAX_WAIT_SECONDS: Final = 60
 MAX_DIGESTS_PER_CALL: Final = 64
 
 _Item = TypeVar("_Item")
-_Object = TypeVar("_Object", bound=JsonObject)
 
 
 def write_envelope(envelope: Envelope) -> wire.Envelope:
@@ -49,14 +44,6 @@ def _read_signature(message: wire.Envelope.Signature) -> Signature:
 def write_duration(seconds: float) -> Any:
     """Return a value for a ``Duration`` field. A timedelta works, but the type stubs do not allow it."""
     return timedelta(seconds=seconds)
-
-
-def read_object(data: bytes, kind: type[_Object]) -> _Object:
-    """Parse JSON as an instance of ``kind``, rejecting any unknown field."""
-    fields = FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES))
-    found = kind.read(fields)
-    fields.require_all_read()
-    return found
 
 
 def at_most(count: int, items: Sequence[_Item]) -> tuple[_Item, ...]:

@@ -222,3 +222,11 @@ def test_image_references_follow_a_readable_target_even_if_other_settings_are_un
     request = InMemoryOrg().draft(artifacts=(replace(subject("widget"), uri="oci://ci.example/widget:1"),))
     policy = replace(POLICY, notes={"turns": [], "targets": [{**target.to_json(), **more}]})
     assert [image.repository for image in published_images(request, policy)] == [f"{registry}/widget"]
+
+
+def test_an_image_in_an_old_bundle_keeps_its_published_name_despite_removed_settings_and_locations() -> None:
+    staged = replace(PYPI, name="a", files=(), staging="ci.example/widget", location="oci:a.example/widget")
+    targets = [staged.to_json(), {**PYPI.to_json(), "location": "github:acme/widget"}]
+    request = InMemoryOrg().draft(artifacts=(replace(subject("widget"), uri="oci://ci.example/widget:2.0"),))
+    (image,) = published_images(request, replace(POLICY, notes={"turns": [], "targets": [*targets]}))
+    assert image.address == "a.example/widget:1.0"

@@ -51,7 +51,7 @@ from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState, find_witnessed_status
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import all_policies
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.notes import require_readable
 from quorumseal.system.files import read_bytes, remove_file, replace_file

@@ -18,7 +18,7 @@ from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
 from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.terminal.untrusted_text import lookalike_warning, quote_untrusted_name, shell_quote, visible
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing

@@ -34,7 +34,7 @@ from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState, append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.policy_lookup import read_policy
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
 from quorumseal.statements.notes import Extension, KeyBlock, Reminder
 from tests.fuzz.attacker import Attacker, CompromiseLevel

@@ -18,7 +18,7 @@ from quorumseal.release_key.threshold_protocol import (
     HolderResponse,
     write_message,
 )
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 
 _MADE: Final = read_threshold_key((SEEDS / "shares.json").read_bytes())

@@ -32,7 +32,7 @@ from quorumseal.release_key.threshold_protocol import (
     KeyGenerationRequest,
     write_message,
 )
-from quorumseal.rpc.protobuf_conversion import read_object
+from quorumseal.rpc.json_messages import read_object
 from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
 from signer_agent.release_key.threshold.holder import KeyShareHolder, StoredShares
 from signer_agent.release_key.threshold.holder_service import respond_or_refuse
