@@ -93,7 +93,7 @@ CASES: Final[Table] = {
         "A quorum has 10 needs of 64 seats": _spare_rule(10, 64),
         "A request is open for 90 days": SMALL.release("alice", expires=START + 90 * DAY),
         "The consumer allows the greatest age": SMALL_RELEASE.trusting(max_signed_age_seconds=MAX_SECONDS),
-        "The trust file has its own name for the organisation": SMALL_RELEASE.trusting(organization="vendor"),
+        "The trust file has its own name for the organisation": SMALL_RELEASE.trusting(organisation="vendor"),
     },
     ("documents", "format.unknown"): {
         "The bundle is of another version": _bundle(put("_type", "https://quorumseal.dev/bundle/v2")),

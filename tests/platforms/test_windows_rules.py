@@ -35,7 +35,7 @@ def on_windows(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.usefixtures("on_windows")
 @pytest.mark.parametrize("names", SPECIAL_NAMES)
 def test_special_names_are_refused_in_a_request_and_again_before_they_are_used(names: list[str]) -> None:
-    with pytest.raises(QuorumsealError, match=r"request\.name_"):
+    with pytest.raises(QuorumsealError, match=r"request\.file_name"):
         check_names(names)
     with pytest.raises(UserFacingError, match="cannot be used on Windows") as refused:
         check_usable_names(names)

@@ -78,7 +78,7 @@ def test_a_findings_file_over_256_kib_is_refused_before_its_type_is_read(size: i
 
 @pytest.mark.parametrize(
     ("name", "former"),
-    [("severity", "severity"), ("message", "message"), ("details", "details"), ("critical", "alarm")],
+    [("severity", "mark"), ("message", "says"), ("details", "quotes"), ("critical", "alarm")],
 )
 def test_findings_with_a_former_json_name_are_refused(name: str, former: str) -> None:
     written = write_findings([Finding(code="script", severity=Severity.CRITICAL, message="A script runs")])

@@ -187,7 +187,7 @@ def test_a_file_name_that_could_inject_a_line_or_option_into_sha256sums_is_refus
     keeper: ReleaseKeyHarness,
 ) -> None:
     for name in ("-", "a\u2028b", "*widget"):
-        with pytest.raises(QuorumsealError, match=r"request\.name"):
+        with pytest.raises(QuorumsealError, match=r"request\.file_name"):
             messages_of("acme", keeper.org.draft(artifacts=(subject(name),)), POLICY, keeper.key.public)
 
 
