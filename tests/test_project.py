@@ -59,6 +59,7 @@ def test_no_file_contains_merge_conflict_markers() -> None:
     assert (found.returncode, found.stdout) == (1, b"")
 
 
+@pytest.mark.slow
 def test_every_imported_package_is_installed_or_part_of_this_checkout() -> None:
     """Another checkout has packages of the same names, and they would pass for ours."""
     names = {name for path in files_ending(".py") for name in imported_packages(path)}

@@ -105,6 +105,7 @@ def test_repeating_a_job_request_creates_no_duplicate_while_it_is_open_or_approv
     assert [ceremony_state.is_committed for ceremony_state in endpoint.cases()] == [True]
 
 
+@pytest.mark.slow
 def test_a_replayed_token_does_not_reopen_a_rejected_request(endpoint: JobEndpoint) -> None:
     claims = endpoint.issuer.claims(ASK.audience, "1.0", now())
     endpoint.send(token := write_token(claims, rsa_key("first")))

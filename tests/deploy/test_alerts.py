@@ -58,6 +58,7 @@ def test_each_warning_of_the_progress_monitor_has_an_alert() -> None:
     assert {*raised, "status.large"} == {*WARNINGS.values()}
 
 
+@pytest.mark.slow
 def test_each_fault_fires_only_its_own_alert_and_a_healthy_coordinator_fires_none(tmp_path: Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("the alerts are not evaluated, for lack of promtool")

@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 import quorumseal
 from quorumseal.kernel.trust_file import TrustFile, read_trust
 from quorumseal.verification.result import VerificationResult
@@ -100,6 +102,7 @@ def codes_in_source() -> set[str]:
     return codes
 
 
+@pytest.mark.slow
 def test_every_kind_of_finding_is_documented_once_with_its_severity() -> None:
     text = (DOCS / "reference/findings.md").read_text().split("## Findings about the release files")[1]
     rows = re.findall(r"(?m)^\| `([a-z-]+)` \| ([^|]+) \|", text.split("\n## Checks")[0])

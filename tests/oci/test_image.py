@@ -198,6 +198,7 @@ def test_a_configuration_that_is_malformed_or_contradicts_its_platform_is_refuse
         inspect_image(registry.repository(), "1.0")
 
 
+@pytest.mark.slow
 def test_an_index_with_duplicate_or_too_many_platforms_is_refused(registry: FakeRegistry) -> None:
     made = small_image()
     entry = {**described(made.manifests[0].data, MANIFEST), "platform": {"os": "linux"}}

@@ -39,6 +39,7 @@ def registry(request: pytest.FixtureRequest) -> Iterator[FakeRegistry]:
         yield registry
 
 
+@pytest.mark.slow
 def test_attachments_are_fetched_by_image_and_artifact_type(registry: FakeRegistry) -> None:
     repository = registry.repository()
     for data in (b"one", b"two"):
@@ -48,6 +49,7 @@ def test_attachments_are_fetched_by_image_and_artifact_type(registry: FakeRegist
     assert list(fetch_attachments(repository, small_image().manifests[0].digest, KIND)) == []
 
 
+@pytest.mark.slow
 def test_pushing_an_attachment_or_signature_is_idempotent(registry: FakeRegistry) -> None:
     kept = []
     for _ in range(2):
@@ -68,6 +70,7 @@ def test_adding_a_signature_keeps_the_existing_signatures(registry: FakeRegistry
     assert config["rootfs"]["diff_ids"] == [digest for digest, _ in kept]
 
 
+@pytest.mark.slow
 def test_only_attachments_and_signatures_with_matching_annotations_are_removed(
     registry: FakeRegistry,
 ) -> None:
@@ -119,6 +122,7 @@ def _attached_one(registry: FakeRegistry) -> str:
     return next(digest for digest, said in kept.items() if said.get("artifactType") == KIND)
 
 
+@pytest.mark.slow
 def test_attachments_are_read_up_to_the_limit_and_the_excess_is_an_error(
     registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -157,6 +161,7 @@ def _junk(registry: FakeRegistry) -> Iterator[str]:
     yield "no digest"
 
 
+@pytest.mark.slow
 def test_no_malformed_attachment_hides_a_good_one(registry: FakeRegistry) -> None:
     good = _attached_one(registry)
     entries = [{"digest": digest, "artifactType": KIND} for digest in [*_junk(registry), good]]

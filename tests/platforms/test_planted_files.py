@@ -55,6 +55,7 @@ def test_a_key_file_still_opens_while_another_user_impersonates_the_ssh_agent(
         key_loader.open_key(key_loader.SSH_AGENT + public.ssh_fingerprint, lambda: b"")
 
 
+@pytest.mark.slow
 def test_the_suggested_upgrade_does_not_run_a_download_named_pip(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

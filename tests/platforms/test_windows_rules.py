@@ -65,6 +65,7 @@ def test_an_argument_is_quoted_only_as_much_as_needed(text: str, quoted: str) ->
     assert shell_quote(text) == quoted
 
 
+@pytest.mark.slow
 @given(st.text(st.sampled_from("$`%\"'\u201c\u201d\u201e\\&|;() \n\0a") | st.characters()))
 def test_no_text_can_leave_its_quotes_or_expand_inside_them(text: str) -> None:
     quoted = quote_for_windows(text, ascii_only=True).replace("⟨U+0022⟩", "x")

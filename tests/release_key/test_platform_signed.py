@@ -40,6 +40,8 @@ from tests.release_key.platform_signing_host import (
     unpack_answer,
 )
 
+pytestmark = pytest.mark.slow
+
 VERIFY = "verify signed --trust trust.json --platform-signed"
 
 
@@ -159,7 +161,6 @@ def test_the_script_does_not_run_unless_the_archive_has_exactly_the_approved_fil
     assert said.isprintable()
 
 
-@pytest.mark.slow
 def test_the_script_does_not_run_for_a_corrupt_or_oversized_archive(site: PlatformSigningHost) -> None:
     whole, huge = site.pack(site.release()), tarfile.TarInfo("widget.exe")
     huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
@@ -300,7 +301,6 @@ def test_a_script_that_is_not_executable_is_reported(site: PlatformSigningHost) 
     assert "could not be started" in str(site.refuse(site.pack(site.release())))
 
 
-@pytest.mark.slow
 def test_a_script_that_hangs_is_killed_with_its_child_processes(
     site: PlatformSigningHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -41,6 +41,7 @@ def pin(label: str, directory: Path) -> None:
         (directory / f"acme{Path(name).suffix}").write_bytes(data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 @pytest.mark.parametrize(
     "tool",

@@ -22,6 +22,7 @@ with closing(ChannelPool("127.0.0.1:1", b"unused", "acme", "header", 0, Coordina
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="for lack of glibc")
 def test_all_threads_of_a_client_share_one_heap() -> None:
     result = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=True)

@@ -13,6 +13,7 @@ from tests.harness.example_org import FIRST, ROOT, ExampleOrg
 from tests.scenarios.fixtures import TEAM, VERIFIED, answer, forged_status, replace_sams_laptop, team_of_three
 
 
+@pytest.mark.slow
 def test_two_lost_keys_and_an_expired_policy_lock_nobody_out() -> None:
     acme = ExampleOrg()
     acme.now += 400 * DAY

@@ -21,6 +21,7 @@ def sync_early(agent_factory: AgentFactory, is_old: bool) -> None:
         database.run("DELETE FROM labels WHERE label LIKE 'listing %' OR label LIKE 'file %'")
 
 
+@pytest.mark.slow
 @with_either_index
 def test_a_revocation_finds_every_version_that_shares_a_file(
     agent_factory: AgentFactory, is_old: bool
@@ -37,6 +38,7 @@ def test_a_revocation_finds_every_version_that_shares_a_file(
     assert found == {"1": {shared.digest.sha256}, "3": {shared.digest.sha256}}
 
 
+@pytest.mark.slow
 @with_either_index
 @pytest.mark.parametrize("starts_log", [False, True])
 def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods(

@@ -6,6 +6,8 @@ import pytest
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT
 
+pytestmark = pytest.mark.slow
+
 TAKE_A_RELEASE = (
     *("show", "review", "approve", "wait", "fetch", "remind", "cancel", "publish", "request"),
     *(

@@ -166,6 +166,7 @@ def test_the_column_width_of_unescaped_characters_matches_wcwidth(count: Callabl
             assert columns(character) == wcwidth(character), hex(number)
 
 
+@pytest.mark.slow
 @given(st.text(max_size=300))
 def test_shown_text_is_printable_and_of_bounded_length(text: str) -> None:
     shown = visible(text, limit=100)

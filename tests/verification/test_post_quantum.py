@@ -147,6 +147,7 @@ def test_platform_signed_files_never_have_a_post_quantum_proof(hybrid: ConsumerD
     assert hybrid.answer(f"{ARTIFACT} --platform-signed") == REFUSED
 
 
+@pytest.mark.slow
 def test_the_kind_of_key_behind_each_approval_is_named(hybrid: ConsumerDir) -> None:
     acme = hybrid.acme
     hybrid.put(BUNDLE, acme.release(f"{HYBRID} frank", by="rita/hybrid"))

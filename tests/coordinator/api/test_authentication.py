@@ -27,6 +27,7 @@ def test_every_rpc_requires_a_token_and_an_invitation_token_allows_only_enrollme
     assert error_of(call_raw_rpc, grpc_org, "RequestReleaseForJob", b"", token).code == "job.disabled"
 
 
+@pytest.mark.slow
 def test_an_auth_token_is_valid_only_for_its_key_organization_and_lifetime(grpc_org: GrpcOrg) -> None:
     true, other = (
         AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory")

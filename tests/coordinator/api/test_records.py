@@ -32,6 +32,7 @@ def test_the_protobuf_release_record_has_the_same_fields_as_the_json_record() ->
     assert shape_of_message(wire.ReleaseRecord.DESCRIPTOR) == shape_of_value(ReleaseRecord)
 
 
+@pytest.mark.slow
 def test_a_record_says_who_has_signed_and_who_is_missing(grpc_org: GrpcOrg) -> None:
     asked = wire.GetReleaseRequest(product="widget", version="1.0").SerializeToString()
     assert error_of(call_raw_rpc, grpc_org, "GetRelease", asked).facts == {"status": "NOT_FOUND"}
@@ -44,6 +45,7 @@ def test_a_record_says_who_has_signed_and_who_is_missing(grpc_org: GrpcOrg) -> N
     assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
 
 
+@pytest.mark.slow
 def test_records_are_listed_page_by_page_the_newest_first(grpc_org: GrpcOrg) -> None:
     for version in "123":
         grpc_org.submit_request(version)
@@ -56,6 +58,7 @@ def test_records_are_listed_page_by_page_the_newest_first(grpc_org: GrpcOrg) -> 
     assert pages == [["3", "2"], ["1"]]
 
 
+@pytest.mark.slow
 def test_open_requests_are_listed_with_their_signatures_and_none_is_skipped_when_another_ends(
     grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -27,6 +27,7 @@ def submit(grpc_org: GrpcOrg, envelope: Envelope) -> tuple[bool, str, str]:
     return response.duplicate, response.request_digest, response.request_state
 
 
+@pytest.mark.slow
 def test_a_statements_response_says_whether_it_is_new_and_the_state_of_its_request(grpc_org: GrpcOrg) -> None:
     request = grpc_org.draft()
     first, last = (approval(name, request, now(), ROLES) for name in ("alice", "carol"))
@@ -42,6 +43,7 @@ def test_the_response_to_a_veto_says_that_the_request_is_rejected(grpc_org: Grpc
     assert submit(grpc_org, rejection("carol", request, now(), ROLES)) == (False, request.digest, "rejected")
 
 
+@pytest.mark.slow
 def test_a_proposals_response_says_whether_the_policy_was_adopted(grpc_org: GrpcOrg) -> None:
     for signers, is_adopted in ("alice", False), ("alice bob", True):
         proposal = grpc_org.propose(signers)

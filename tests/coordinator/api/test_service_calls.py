@@ -26,6 +26,7 @@ def test_only_members_reach_a_service_and_only_with_small_messages(grpc_org: Grp
     assert error_of(grpc_org.link("bob").call_add_on, "echo", bytes(1 << 20)).code == "limit.size"
 
 
+@pytest.mark.slow
 def test_a_waiting_rpc_ends_on_a_response_a_timeout_or_a_coordinator_shutdown(grpc_org: GrpcOrg) -> None:
     answers: list[Future[bytes]] = []
 

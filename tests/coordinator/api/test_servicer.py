@@ -30,6 +30,7 @@ def evidence(*files: Attachment) -> tuple[Evidence, ...]:
     )
 
 
+@pytest.mark.slow
 def test_a_release_can_be_requested_approved_and_fetched_as_a_bundle_over_grpc(database_url: str) -> None:
     with GrpcOrg(database_url) as grpc_org:
         asked, dan = grpc_org.approve(grpc_org.submit_request()), grpc_org.link("dan")
@@ -42,6 +43,7 @@ def test_a_release_can_be_requested_approved_and_fetched_as_a_bundle_over_grpc(d
         assert (len(page.entries), page.is_last) == (grpc_org.state.size, True)
 
 
+@pytest.mark.slow
 def test_submitting_a_statement_is_idempotent_and_any_member_can_relay_it(grpc_org: GrpcOrg) -> None:
     envelope = sign(grpc_org.draft(), "rita")
     grpc_org.link("dan").submit(envelope, ())
@@ -95,6 +97,7 @@ def test_maximum_size_attachments_are_returned_intact_and_unknown_digests_are_sk
     assert found == {attachment.digest: attachment for attachment in files}
 
 
+@pytest.mark.slow
 def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), attached_bytes_per_day=250_000) as grpc_org:
         transport, file = grpc_org.link("dan"), attached(125_000)
@@ -115,6 +118,7 @@ def test_the_attachment_quota_is_per_signer_and_never_blocks_a_veto(tmp_path: Pa
         assert asked.digest not in grpc_org.state.open_ceremonies
 
 
+@pytest.mark.slow
 def test_long_polling_the_log_uses_no_server_thread_or_concurrency_slot(grpc_org: GrpcOrg) -> None:
     origin, size, links = grpc_org.state.policy.log.origin, grpc_org.state.size, [grpc_org.link("rita")] * 8
     assert links[0].read_log(origin, size, wait_seconds=0.01).entries == ()
@@ -127,6 +131,7 @@ def test_long_polling_the_log_uses_no_server_thread_or_concurrency_slot(grpc_org
         assert [len(future.result(30).entries) for future in pages] == [1] * len(links)
 
 
+@pytest.mark.slow
 def test_reading_past_the_end_of_the_log_returns_the_checkpoint_without_waiting(grpc_org: GrpcOrg) -> None:
     page = grpc_org.link("dan").read_log(grpc_org.state.policy.log.origin, 2**64 - 1, wait_seconds=60)
     assert (page.start, page.entries, bool(page.checkpoint)) == (grpc_org.state.size, (), True)
@@ -138,6 +143,7 @@ def test_get_policy_returns_the_signed_policy_and_its_root_chain(grpc_org: GrpcO
     assert read_envelope(answer.policy) == grpc_org.state.signed.policy
 
 
+@pytest.mark.slow
 def test_a_veto_with_unknown_note_fields_is_accepted_with_its_reason(grpc_org: GrpcOrg) -> None:
     request, reason, transport = grpc_org.submit_request(), attached(100), grpc_org.link("carol")
     notes: dict[str, Any] = {"reason": reason.digest, "future_field": request.digest}

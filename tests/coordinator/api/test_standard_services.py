@@ -73,6 +73,7 @@ def test_a_standby_is_not_serving_until_it_takes_over(postgresql_url: str) -> No
         assert next(changes).status == SERVING
 
 
+@pytest.mark.slow
 def test_a_watcher_is_told_when_the_coordinator_stops(grpc_org: GrpcOrg) -> None:
     changes = health_of(grpc_org).Watch(HealthCheckRequest())
     assert next(changes).status == SERVING
@@ -93,6 +94,7 @@ def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
         assert changes.code() is grpc.StatusCode.UNAVAILABLE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("calls", "allowed"), [(32, 2), (Limits().calls, MAX_HEALTH_CALLS_PER_NETWORK)])
 def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated_callers(
     tmp_path: Path, calls: int, allowed: int

@@ -59,12 +59,14 @@ def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], me
     assert sum(message in complaint for complaint in complaints(exit_code=3)) == 1
 
 
+@pytest.mark.slow
 def test_doctor_suggests_restore_when_the_database_is_missing() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
     assert "coordinator restore FILE" in run_operator_command("doctor", exit_code=3).out.splitlines()[-1]
 
 
+@pytest.mark.slow
 def test_doctor_reports_unreadable_policy_settings_as_a_fault() -> None:
     org = set_up_with_log()
     org.change_by_newer_version()
@@ -72,6 +74,7 @@ def test_doctor_reports_unreadable_policy_settings_as_a_fault() -> None:
     assert sum("cannot read the policy's settings" in message for message in complaints(exit_code=3)) == 1
 
 
+@pytest.mark.slow
 def test_doctor_reports_a_listen_port_that_is_already_in_use() -> None:
     with socket.create_server(("127.0.0.1", port_of(set_up().listen))):
         assert "Address already in use" in complaints(exit_code=3)[-2]
@@ -87,12 +90,14 @@ def test_doctor_warns_if_the_public_address_is_unreachable() -> None:
         ]
 
 
+@pytest.mark.slow
 def test_the_advice_before_a_command_ends_in_one_colon() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
     assert "::" not in run_operator_command("doctor", exit_code=3).out
 
 
+@pytest.mark.slow
 def test_doctor_reports_a_missing_key_for_a_proposed_log_key_rotation() -> None:
     set_up_with_log()
     run_operator_command("coordinator rotate-key")

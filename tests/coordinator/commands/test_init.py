@@ -26,6 +26,7 @@ def files() -> dict[Path, bytes]:
     return {path: path.read_bytes() if path.is_file() else b"" for path in Path().rglob("*")}
 
 
+@pytest.mark.slow
 def test_init_prints_a_join_command_for_each_signer_and_ends_with_the_run_command() -> None:
     shown = run_operator_command(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
     invited = [
@@ -100,6 +101,7 @@ def test_a_failed_init_leaves_an_existing_directory_unchanged() -> None:
     assert files() == {Path("notes.txt"): b"mine"}
 
 
+@pytest.mark.slow
 def test_init_refuses_to_overwrite_an_existing_data_directory() -> None:
     set_up()
     before = files()
@@ -110,6 +112,7 @@ def test_init_refuses_to_overwrite_an_existing_data_directory() -> None:
     assert len(files()) == len(before) - 1
 
 
+@pytest.mark.slow
 def test_init_refuses_a_database_that_another_coordinator_uses(database_url: str) -> None:
     set_up(f"--database {database_url}")
     assert (
@@ -121,6 +124,7 @@ def test_init_refuses_a_database_that_another_coordinator_uses(database_url: str
     assert os.listdir() == [DIRECTORY.name]  # noqa: PTH208
 
 
+@pytest.mark.slow
 def test_init_invites_the_signers_in_a_policy_file_and_refuses_another_organizations_file() -> None:
     set_up()
     Path("own.toml").write_text((DIRECTORY / "policy.toml").read_text().replace("carol", "dan"))
@@ -134,6 +138,7 @@ def test_init_invites_the_signers_in_a_policy_file_and_refuses_another_organizat
     assert list(invited) == ["alice", "bob", "dan"]
 
 
+@pytest.mark.slow
 def test_during_initial_setup_only_people_in_the_policy_file_can_be_invited_as_signers() -> None:
     set_up()
     refused = run_operator_command(f"coordinator invite dan --data-dir {DIRECTORY}", exit_code=2)
@@ -148,6 +153,7 @@ def test_during_initial_setup_only_people_in_the_policy_file_can_be_invited_as_s
     )
 
 
+@pytest.mark.slow
 def test_an_invitation_cannot_be_withdrawn_twice() -> None:
     set_up_with_log()
     run_operator_command("coordinator invite erin")
@@ -165,6 +171,7 @@ def policy_of(people: int, administrators: int) -> str:
     return "coordinator init acme --policy big.toml --listen 127.0.0.1:0"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("people", [100, 101, 300])
 def test_init_and_doctor_warn_about_too_many_people_before_anyone_enrolls(people: int) -> None:
     for shown in (run_operator_command(policy_of(people, 7)), run_operator_command("doctor", exit_code=3)):

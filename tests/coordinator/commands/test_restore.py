@@ -78,6 +78,7 @@ def test_startup_refuses_an_unusable_database_and_suggests_the_command_that_fixe
     assert command == (helps and f"quorumseal coordinator {helps} --data-dir {DIRECTORY}")
 
 
+@pytest.mark.slow
 def test_restoring_a_backup_behind_the_high_water_mark_requires_a_log_export(database_url: str) -> None:
     org = set_up_with_log(f"--database {database_url}")
     run_operator_command("coordinator backup monday")
@@ -185,6 +186,7 @@ def test_a_new_log_can_start_without_the_old_log_key_or_the_latest_entries(is_di
         )
 
 
+@pytest.mark.slow
 def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -201,6 +203,7 @@ def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
 RECOVER = "coordinator restore a.transfer b.transfer --new-log --no-status --listen 127.0.0.1:0"
 
 
+@pytest.mark.slow
 def test_a_new_log_keeps_the_blocked_keys_from_both_sides_of_a_split_view() -> None:
     org = org_of_yesterday()
     other = branch_of(org)

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests how the dashboard shows deliveries."""
 
+import pytest
+
 from tests.coordinator.dashboard.harness import showing
 from tests.harness.findings import org_with_findings
 from tests.rules.delivery_helpers import notes_with, report, with_targets
@@ -17,6 +19,7 @@ def test_a_release_that_needs_publish_is_listed_as_waiting_and_its_page_has_the_
     assert "quorumseal publish widget@1.0" in page
 
 
+@pytest.mark.slow
 def test_a_revoked_release_that_was_not_withdrawn_stands_out() -> None:
     org = org_with_findings(**with_targets())
     request = org.release()

@@ -71,6 +71,7 @@ def test_each_page_shows_the_expected_text_for_a_month_of_activity(
     assert said in month.get(path).text
 
 
+@pytest.mark.slow
 def test_pending_obligations_and_exceptions_are_labeled_on_the_pages() -> None:
     scanned = (need("engineering"), need("security", 1, "scan"))
     rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
@@ -138,6 +139,7 @@ def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
     assert text.count("(renewed)") == 1
 
 
+@pytest.mark.slow
 def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_never_shown() -> None:
     org = org_with_findings(at=FOUNDED)
     asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
@@ -148,6 +150,7 @@ def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_neve
         assert (SCRIPT.message in everything, *shown) == (True, behind_sign_in, False)
 
 
+@pytest.mark.slow
 def test_hostile_text_is_escaped_and_adds_no_html_elements() -> None:
     def elements(texts: tuple[str, ...]) -> tuple[list[str], str]:
         with showing(org_that_says(texts), behind_sign_in=True) as pages:
@@ -185,6 +188,7 @@ def test_a_bundle_is_served_as_a_download_and_a_missing_one_is_a_404(month: Dash
     assert month.get("/releases/widget/2.4/bundle").status == 404
 
 
+@pytest.mark.slow
 def test_a_month_with_too_many_releases_shows_no_totals_or_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coordinator.dashboard.queries.MAX_RELEASES", 3)
     with showing(busy_month()) as pages:
@@ -198,6 +202,7 @@ def test_a_month_with_too_many_releases_shows_no_totals_or_verdict(monkeypatch: 
     )
 
 
+@pytest.mark.slow
 def test_every_page_reports_an_overdue_confirmation() -> None:
     org = org_with_findings(at=FOUNDED, **with_targets())
     org.change()

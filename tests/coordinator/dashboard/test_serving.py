@@ -170,6 +170,7 @@ def test_a_flood_gets_a_fixed_share_of_the_cpu_whatever_each_request_costs(cost:
     assert clocks.cpu == pytest.approx(allowed)
 
 
+@pytest.mark.slow
 def test_every_thread_that_a_flood_reaches_is_budgeted_and_pages_share_one_connection(
     month: DashboardHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:

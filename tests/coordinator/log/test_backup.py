@@ -23,6 +23,7 @@ def backup(db_org: DatabaseOrg, tmp_path: Path) -> Path:
     return tmp_path / "backup"
 
 
+@pytest.mark.slow
 def test_a_backup_of_either_database_is_one_private_file_that_restores_to_sqlite(
     db_org: DatabaseOrg, backup: Path, tmp_path: Path
 ) -> None:

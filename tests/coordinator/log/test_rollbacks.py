@@ -19,6 +19,8 @@ from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import key, secret
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
+pytestmark = pytest.mark.slow
+
 ORIGIN = "log.acme.example/1"
 
 

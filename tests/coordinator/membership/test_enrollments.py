@@ -27,6 +27,7 @@ def may_call(grpc_org: GrpcOrg, who: str) -> bool:
     return grpc_org.api._membership.find_caller(secret(f"{who}/witness").public.raw) is not None
 
 
+@pytest.mark.slow
 def test_an_invitation_enrolls_only_one_new_signer(database_url: str) -> None:
     with GrpcOrg(database_url) as grpc_org:
         invitation = grpc_org.invite("erin")
@@ -65,6 +66,7 @@ def test_withdrawing_or_replacing_an_invitation_invalidates_it_and_its_enrollmen
     assert error_of(grpc_org.link("dan").enroll, envelope).code_and_cause == "invitation.expired withdrawn"
 
 
+@pytest.mark.slow
 def test_an_invitation_expires_and_is_forgotten_later(grpc_org: GrpcOrg) -> None:
     expired = grpc_org.invite("erin", at=now() - INVITATION_LIFETIME)
     assert (
@@ -107,6 +109,7 @@ def test_only_a_signers_own_signing_key_can_authorize_their_replacement_key(
     assert error.code == "enrollment.unauthorized"
 
 
+@pytest.mark.slow
 def test_an_enrollment_is_invalidated_when_it_is_replaced_or_its_authorizing_key_is_blocked(
     grpc_org: GrpcOrg,
 ) -> None:
@@ -121,6 +124,7 @@ def test_an_enrollment_is_invalidated_when_it_is_replaced_or_its_authorizing_key
     assert error_of(transport.enroll, enrollment_of("carol/3", secret("carol"))).code == "key.blocked"
 
 
+@pytest.mark.slow
 def test_the_second_block_vote_activates_an_invitation_and_a_third_does_not_replace_it(
     grpc_org: GrpcOrg,
 ) -> None:
@@ -142,6 +146,7 @@ def test_the_second_block_vote_activates_an_invitation_and_a_third_does_not_repl
     assert (may_call(grpc_org, "carol/2"), may_call(grpc_org, "carol/false")) == (True, False)
 
 
+@pytest.mark.slow
 def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(grpc_org: GrpcOrg) -> None:
     transport = grpc_org.link("rita")
     transport.enroll(enrollment_of("dan", grpc_org.invite("dan").key))
@@ -150,6 +155,7 @@ def test_reenrolling_a_listed_key_is_pending_only_if_the_agent_key_is_new(grpc_o
     assert (enrolled(grpc_org), may_call(grpc_org, "dan/2")) == ([("dan", key("dan"))], True)
 
 
+@pytest.mark.slow
 def test_a_removed_signer_cannot_regain_access_by_replaying_their_enrollment(grpc_org: GrpcOrg) -> None:
     transport, invitation = grpc_org.link("dan"), grpc_org.invite("erin")
     transport.enroll(enrollment_of("erin", invitation.key))

@@ -48,6 +48,7 @@ def test_an_oversized_proposal_is_not_kept(grpc_org: GrpcOrg, monkeypatch: pytes
     assert transport.get_pending().proposals == ()
 
 
+@pytest.mark.slow
 def test_a_proposal_whose_log_key_is_missing_does_not_hold_up_the_next_proposal() -> None:
     org = InMemoryOrg()
     unusable, usable = org.propose(log=witnessed_log(by="log/lost")), org.propose()

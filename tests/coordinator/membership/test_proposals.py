@@ -133,6 +133,7 @@ def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(g
     assert (grpc_org.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
+@pytest.mark.slow
 def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(grpc_org: GrpcOrg) -> None:
     transport, draft = grpc_org.link("dan"), grpc_org.propose("", log=witnessed_log(by="log/2"))
     with grpc_org.storage.writing() as transaction:
@@ -145,6 +146,7 @@ def test_a_coordinator_draft_is_stored_unsigned_and_replaces_the_previous_draft(
     assert grpc_org.state.policy.log.key == key("log/2")
 
 
+@pytest.mark.slow
 def test_the_first_sender_cannot_evict_a_proposal_that_a_colleague_has_also_signed(grpc_org: GrpcOrg) -> None:
     alice, state = grpc_org.link("alice"), grpc_org.state
     root = replace(ROOT, previous=state.root.digest, signers=ROOT.signers[1:])
@@ -163,6 +165,7 @@ def test_a_proposals_size_is_checked_before_its_signatures(grpc_org: GrpcOrg) ->
     assert error_of(grpc_org.link("rita").put_proposal, large).code == "proposal.too_large"
 
 
+@pytest.mark.slow
 def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_adopted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -192,6 +195,7 @@ def test_an_initial_signer_stays_authenticated_while_the_first_policy_is_being_a
         assert set(known) == {True}
 
 
+@pytest.mark.slow
 def test_a_proposal_that_waits_is_not_verified_again(
     grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -223,6 +227,7 @@ def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_sta
         assert (digest in load_membership(transaction).proposals) is not is_stale
 
 
+@pytest.mark.slow
 def test_a_caller_has_only_one_proposal_that_inherits_outcomes(grpc_org: GrpcOrg) -> None:
     inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(2))
     ordinary, alice = grpc_org.propose("alice", expires=now() + 9 * DAY), grpc_org.link("alice")

@@ -114,6 +114,7 @@ def test_an_smtp_challenge_with_invalid_base64_is_reported_as_an_invalid_respons
         )
 
 
+@pytest.mark.slow
 def test_a_webhook_is_a_cloudevent_that_verifies_with_either_configured_secret(tmp_path: Path) -> None:
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, f'{WEBHOOK}url = "{receiver.url}"', "\n".join(SECRETS[:2]))

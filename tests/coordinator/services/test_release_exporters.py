@@ -97,6 +97,7 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
 
 
+@pytest.mark.slow
 def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_revocation(
     site: ExporterHarness,
 ) -> None:

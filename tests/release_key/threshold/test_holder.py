@@ -166,6 +166,7 @@ def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: T
         ask(holder, sign=replace(question, signers=(*question.signers, identity)))
 
 
+@pytest.mark.slow
 def test_a_holder_refuses_malformed_requests_without_crashing_or_echoing_them(site: ThresholdHarness) -> None:
     holder, said = site.holder(), list[str]()
     for question in (b"", b"{}", b"[", b'{"sign":{}}', b'{"deal":null}', b'{"\\u001b[2J":1}', bytes(9 << 20)):
@@ -174,6 +175,7 @@ def test_a_holder_refuses_malformed_requests_without_crashing_or_echoing_them(si
     assert all(text.isprintable() for text in said)
 
 
+@pytest.mark.slow
 def test_a_holder_takes_part_in_dkg_only_with_unblocked_agent_keys_from_the_policy(
     site: ThresholdHarness,
 ) -> None:
@@ -208,6 +210,7 @@ def test_a_holder_reports_the_dealer_that_sent_it_invalid_shares(site: Threshold
     assert ask(site.holder(), confirm=wrong).wrong_dealers == ("dan",)
 
 
+@pytest.mark.slow
 def test_a_holder_does_not_store_a_forged_or_unconfirmed_threshold_key(site: ThresholdHarness) -> None:
     site.kept("alice").delete_key()
     holder, evil = site.holder(), dealt(plan_for(laptop="/2"), "/2")
@@ -226,6 +229,7 @@ def test_a_holder_does_not_store_a_forged_or_unconfirmed_threshold_key(site: Thr
     assert site.kept("alice").find_key() is None
 
 
+@pytest.mark.slow
 def test_consent_to_reshare_applies_only_to_the_policy_for_which_it_was_given(site: ThresholdHarness) -> None:
     site.name_holders("alice bob carol rita")
     holder, params = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])

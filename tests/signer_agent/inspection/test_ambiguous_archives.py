@@ -89,6 +89,7 @@ AMBIGUOUS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "data"), AMBIGUOUS.values(), ids=AMBIGUOUS)
 def test_an_ambiguous_archive_is_a_critical_finding_that_advises_rejection(
     tmp_path: Path, name: str, data: bytes
@@ -125,6 +126,7 @@ def test_an_unambiguous_zip_is_accepted(data: bytes) -> None:
     assert (inventory.incomplete, len(inventory.files)) == ("", 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("suffix", "before", "after"),
     [

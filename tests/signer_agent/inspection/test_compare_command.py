@@ -47,6 +47,7 @@ def test_a_clean_update_is_not_called_safe_and_a_single_archive_is_treated_as_al
     assert "✗ New code that runs automatically" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_whitespace_padding_in_an_install_script_is_collapsed_so_the_command_stays_visible(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -25,6 +25,8 @@ from signer_agent.inspection.diff.screen import draw_terminal_diff
 from tests.signer_agent.inspection.archives import deb, entry, npm, tar, tgz, with_field, zipped
 from tests.signer_agent.inspection.samples import change_of, write_versions
 
+pytestmark = pytest.mark.slow
+
 MANIFEST = '{\n  "name": "widget",\n  "scripts": {\n    "test": "node --test"\n  }\n}\n'
 OLD = {"package.json": MANIFEST, "lib/tls.js": "connect({\n  verify: true,\n})\n", "gone.js": "1\n"}
 NEW = {
@@ -222,7 +224,6 @@ def test_a_flood_of_changed_files_is_counted_and_does_not_hide_the_critical_file
     assert any(file.unread for file in change.files)
 
 
-@pytest.mark.slow
 def test_an_archive_with_a_million_files_is_a_critical_finding(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)

@@ -34,6 +34,7 @@ def list_quotes(change: ReleaseDiff, severity: Severity) -> dict[str, tuple[str,
     return {finding.code: finding.details for finding in change.findings if finding.severity is severity}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("suffix", "old", "new"),
     [
@@ -50,6 +51,7 @@ def test_a_link_does_not_keep_changed_text_out_of_the_diff(
     assert [line.sign + line.text for line in file.lines] == ["-check()\n", "+steal()\n"]
 
 
+@pytest.mark.slow
 def test_a_changed_file_that_cannot_be_read_for_the_diff_is_critical(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -38,6 +38,7 @@ def test_a_clean_release_is_not_called_safe_and_passed_tests_are_an_unverified_c
     assert (found.checks, found.failed) == (names("tests"), names("provenance vulnerabilities"))
 
 
+@pytest.mark.slow
 def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailable(tmp_path: Path) -> None:
     old, new = (
         local(tmp_path, "w-1.0.tgz", package("1.0", postinstall="node setup.js")),

@@ -69,6 +69,7 @@ def test_only_a_common_build_backend_without_settings_causes_no_warning(
     assert codes_of(sample(local(tmp_path, "widget-1.1.tar.gz", archive), is_first=True)) == codes
 
 
+@pytest.mark.slow
 def test_a_first_release_has_no_warnings_for_its_own_modules_commands_and_dependencies(
     tmp_path: Path,
 ) -> None:

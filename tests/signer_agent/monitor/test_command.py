@@ -45,6 +45,7 @@ def test_the_monitor_detects_new_and_replaced_versions_without_an_organization(
     world.run(exit_code=3, alone=True)
 
 
+@pytest.mark.slow
 def test_the_monitor_runs_without_an_organization_and_without_optional_dependencies(
     world: MonitorHarness,
 ) -> None:

@@ -31,6 +31,7 @@ def lines_run_by(action: Callable[[], object]) -> int:
     return next(counter)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["v9.{}", "1-{}", "1.0-{}"])
 def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
     world: MonitorHarness, name: str
@@ -45,6 +46,7 @@ def test_the_cost_of_a_flood_of_tags_does_not_depend_on_the_number_of_releases(
     assert costs[1] < costs[0] * 1.1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("label", [None, Label.KEPT])
 def test_the_cost_of_a_tag_that_moves_often_is_linear(world: MonitorHarness, label: Label | None) -> None:
     registry, costs = world.start("git", "1.0"), []

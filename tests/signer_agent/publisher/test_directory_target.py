@@ -38,6 +38,7 @@ def files(tmp_path: Path) -> list[Path]:
     return write(tmp_path, {"a": "a", "linux/b": "b"})
 
 
+@pytest.mark.slow
 def test_delivery_and_withdrawal_can_be_repeated(tmp_path: Path, site: Path, files: list[Path]) -> None:
     older = {"widget/0.9/a": "older"}
     write(site, older)

@@ -35,6 +35,7 @@ def test_the_whole_process_group_is_killed_at_the_end(
         assert lifeline.read() == b"up\n"
 
 
+@pytest.mark.slow
 def test_a_command_dies_with_a_publisher_that_is_killed(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "lifeline")
     program = (
@@ -63,6 +64,7 @@ def test_output_goes_to_a_private_file_of_limited_size(
     assert capfd.readouterr() == ("", "")
 
 
+@pytest.mark.slow
 def test_a_command_that_never_stops_printing_or_closes_its_output_still_times_out(tmp_path: Path) -> None:
     assert run(tmp_path, "yes", 0.3) is None
     assert run(tmp_path, "exec >&- 2>&-; sleep 9999", 0.3) is None

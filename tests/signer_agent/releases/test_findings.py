@@ -82,6 +82,7 @@ def reject_first_attempt(people: CliOrg, reason: str) -> None:
     people.org.submit(sign(replace(draft, notes={"reason": text.digest}), "carol"))
 
 
+@pytest.mark.slow
 def test_a_rejection_of_different_files_is_shown_and_signed_but_is_no_warning(people: CliOrg) -> None:
     """An attacker who changes one irrelevant byte gets the same result, so approvers must see the reason."""
     reject_first_attempt(people, "It sends the\ntoken to a cafe\u0301.")
@@ -126,6 +127,7 @@ def test_an_approval_whose_findings_are_missing_causes_a_critical_finding(people
     assert found(people) == "critical:findings-missing"
 
 
+@pytest.mark.slow
 def test_findings_that_are_unavailable_are_not_reported_as_accepted_warnings(people: CliOrg) -> None:
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     for name in ("alice", "bob", "carol"):

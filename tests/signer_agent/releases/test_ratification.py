@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Someone is told to request a ratification, which is due before its break-glass release expires."""
 
+import pytest
+
 from quorumseal.terminal.times import time_text
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import subject
 
 
+@pytest.mark.slow
 def test_list_tells_the_requester_to_ratify_even_if_newer_releases_fill_the_list(people: CliOrg) -> None:
     people.org.release(action="break-glass")
     people.org.release("2.0", artifacts=(subject(content=b"2.0"),))

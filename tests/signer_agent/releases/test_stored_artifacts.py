@@ -44,6 +44,7 @@ def test_repeating_an_embargoed_request_does_not_upload_local_files(people: CliO
     assert "upload" not in people.link.calls
 
 
+@pytest.mark.slow
 def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_change(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -78,6 +79,7 @@ def test_an_approver_needs_no_files_and_downloads_them_only_once(people: CliOrg)
     assert list(people.directory.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_a_download_never_replaces_a_local_build(people: CliOrg) -> None:
     people.run("rita", REQUEST)
     people.run("alice", "approve widget@1.0 --yes")

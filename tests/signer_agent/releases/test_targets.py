@@ -41,6 +41,7 @@ def test_the_prompt_names_the_targets_before_anything_is_signed(people: CliOrg) 
     assert f"{PROMPT} Approve widget 1.0" in people.refused("alice", "approve widget@1.0", "no").text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["review widget@1.0", "approve widget@1.0 --yes"])
 def test_the_json_output_lists_the_targets(people: CliOrg, command: str) -> None:
     people.run("rita", REQUEST)
@@ -51,6 +52,7 @@ def test_the_json_output_lists_the_targets(people: CliOrg, command: str) -> None
     ]
 
 
+@pytest.mark.slow
 def test_an_air_gapped_approver_sees_the_targets(people: CliOrg) -> None:
     people.run("rita", REQUEST)
     people.run("rita", "fetch --log log.transfer")
@@ -58,6 +60,7 @@ def test_an_air_gapped_approver_sees_the_targets(people: CliOrg) -> None:
     assert PROMPT in people.run("alice", "approve widget@1.0 --from log.transfer --out signed --yes").text
 
 
+@pytest.mark.slow
 @pytest.mark.policy(
     **POLICY_CHANGES, rules=tuple(replace(rule, requester_counts=True) for rule in POLICY.rules)
 )
@@ -70,6 +73,7 @@ def test_a_requester_who_approves_sees_the_targets_that_would_get_the_release(pe
     assert "will be published" not in people.run("bob", "hold widget@1.0 --reason Odd. --yes").text
 
 
+@pytest.mark.slow
 def test_a_renewal_names_the_targets_and_is_refused_after_they_change(people: CliOrg) -> None:
     people.run("rita", REQUEST)
     people.run("alice", "approve widget@1.0 --yes")
@@ -84,6 +88,7 @@ def test_a_renewal_names_the_targets_and_is_refused_after_they_change(people: Cl
     assert "(pypi:other)" in people.run("alice", "approve widget@1.0 --yes").text
 
 
+@pytest.mark.slow
 def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(people: CliOrg) -> None:
     people.build(b"other", "other.zip")
     refused = people.refused("rita", "request widget@1.0 other.zip --yes")
@@ -92,6 +97,7 @@ def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(peopl
     assert people.refused("alice", "approve widget@1.0 --yes").code == "request.target_files"
 
 
+@pytest.mark.slow
 @pytest.mark.policy(signers=POLICY_CHANGES["signers"], notes=with_targets(PYPI, deadline=45 * DAY)["notes"])
 def test_a_request_timeout_is_never_later_than_30_days_after_the_request(people: CliOrg) -> None:
     assert people.refused("rita", f"{REQUEST} --deadline 31d").code_and_cause == "request.deadline delivery"
@@ -102,6 +108,7 @@ def test_a_request_timeout_is_never_later_than_30_days_after_the_request(people:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hidden", ["revocation", "root of trust"])
 def test_hiding_a_change_from_the_publisher_causes_a_critical_finding(people: CliOrg, hidden: str) -> None:
     org = people.org
@@ -170,6 +177,7 @@ def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliO
     assert not people.org.state.unconfirmed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("action", ["revoke", "hold"])
 @pytest.mark.parametrize("is_running", [True, False])
 def test_the_last_approval_of_a_revocation_or_hold_waits_for_the_publisher(
@@ -189,6 +197,7 @@ def test_the_last_approval_of_a_revocation_or_hold_waits_for_the_publisher(
     assert ("wait" in people.link.calls) != is_running
 
 
+@pytest.mark.slow
 @pytest.mark.policy(signers=POLICY.signers)
 def test_an_organization_without_a_publisher_never_waits(people: CliOrg) -> None:
     people.org.release()

@@ -72,6 +72,7 @@ def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(agent_f
     assert agent_factory.link.attachments == {REASON.digest: REASON}
 
 
+@pytest.mark.slow
 def test_offline_sync_accepts_an_outdated_log_export_and_one_that_spans_a_new_log(
     agent_factory: AgentFactory,
 ) -> None:

@@ -34,6 +34,7 @@ def count_stored(agent: Agent) -> int:
     return len(agent.replica.database.run("SELECT position FROM entries"))
 
 
+@pytest.mark.slow
 def test_a_new_agent_reads_each_entry_of_two_logs_once_despite_interruptions(
     agent_factory: AgentFactory,
 ) -> None:
@@ -73,6 +74,7 @@ def test_a_sync_timeout_reports_saved_progress_and_leaves_the_verified_state_unc
     assert agent_factory.link.cosigned == []
 
 
+@pytest.mark.slow
 def test_a_partial_download_of_a_forged_branch_does_not_block_the_real_log(
     agent_factory: AgentFactory,
 ) -> None:
@@ -123,6 +125,7 @@ def test_the_size_limit_counts_what_earlier_commands_stored(
     assert count_stored(dan) == dan.state.size
 
 
+@pytest.mark.slow
 def test_a_forged_draft_that_fills_the_disk_does_not_block_the_real_log(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

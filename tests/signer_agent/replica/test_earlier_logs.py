@@ -12,6 +12,8 @@ from signer_agent.replica import download_buffer
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, subject
 
+pytestmark = pytest.mark.slow
+
 BEGINS = "This computer's copy of the log begins on"
 
 

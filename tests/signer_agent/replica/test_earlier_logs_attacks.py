@@ -25,6 +25,8 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signe
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
 from tests.harness.keys import key, secret
 
+pytestmark = pytest.mark.slow
+
 OTHER = b"other bytes"
 
 

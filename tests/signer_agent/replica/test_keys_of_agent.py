@@ -57,6 +57,7 @@ def test_a_witness_cosigns_classically_until_the_policy_lists_its_second_key(
     assert [note.count(b" acme/alice ") for note in agent_factory.link.cosigned] == [1, 3]
 
 
+@pytest.mark.slow
 def test_a_witness_without_its_second_key_warns_and_does_not_cosign(
     agent_factory: AgentFactory, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -46,6 +46,7 @@ def read(acme: PhoneRelay, digest: str, name: str, token: str, origin: str = PAG
     return call(acme, f"requests/{digest[7:]}/{name}", json.dumps({"token": token}).encode(), origin)
 
 
+@pytest.mark.slow
 def test_findings_are_served_only_for_a_valid_link_to_an_open_request(acme: PhoneRelay) -> None:
     asked = acme.clean_request()
     token = link_token(acme.host, asked.digest, "pia")
@@ -57,6 +58,7 @@ def test_findings_are_served_only_for_a_valid_link_to_an_open_request(acme: Phon
     assert read(acme, asked.digest, "pia", token)["attachments"] == {}
 
 
+@pytest.mark.slow
 def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneRelay, new_acme: PhoneRelay) -> None:
     asked, other = acme.clean_request(), acme.clean_request()
     tokens = (
@@ -71,6 +73,7 @@ def test_knowing_or_guessing_a_digest_reveals_nothing(acme: PhoneRelay, new_acme
     assert call(acme, f"requests/{asked.digest[7:]}/pia", b"{}") == {"code": "format.malformed"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fate", ["left", "revoked", "replaced"])
 def test_old_links_stop_working_when_their_passkey_leaves_the_policy(fate: str, new_acme: PhoneRelay) -> None:
     acme = new_acme
@@ -89,6 +92,7 @@ def test_old_links_stop_working_when_their_passkey_leaves_the_policy(fate: str, 
     assert len(read(acme, asked.digest, "quinn", quinns)["attachments"]) == 1
 
 
+@pytest.mark.slow
 def test_a_duplicate_open_request_is_flagged_until_the_reader_rejects_it(
     acme: PhoneRelay,
 ) -> None:
@@ -130,6 +134,7 @@ def count_function_calls(work: Callable[[], object]) -> int:
     return next(calls)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["decisions", "enrollments"])
 @pytest.mark.parametrize("place", ["body", "payload"])
 def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
@@ -154,6 +159,7 @@ def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
     assert acme.org.state.size == size
 
 
+@pytest.mark.slow
 def test_stalled_request_bodies_do_not_block_a_decision(acme: PhoneRelay) -> None:
     head = (
         f"POST /phone/decisions HTTP/1.1\r\nHost: localhost\r\nOrigin: {PAGE}\r\nContent-Length: 9\r\n\r\n{{"
@@ -164,6 +170,7 @@ def test_stalled_request_bodies_do_not_block_a_decision(acme: PhoneRelay) -> Non
         assert call(acme, "decisions", approval("pia/phone", acme.submit_request(), now(), "product")) == {}
 
 
+@pytest.mark.slow
 def test_a_passkey_invitation_enrolls_one_passkey_and_no_other_kind_of_key(acme: PhoneRelay) -> None:
     key = invitation_key(acme, "zoe", PAGE)
     with_agent, with_passkey = enrollment_of("zoe", key), enrollment_of("zoe/phone", key, agent_key=None)
