@@ -120,12 +120,12 @@ Change = Callable[[dict[str, Any]], object]
 
 REFUSED: dict[str, tuple[Change, str]] = {
     "no payload type": (lambda e: e.pop("payloadType"), "payloadType is missing"),
-    "another type": (lambda e: e.update(payload_type="text/plain"), "expected the payloadType"),
+    "another type": (lambda e: e.update(payloadType="text/plain"), "expected the payloadType"),
     "the type in capitals": (
-        lambda e: e.update(payload_type=PAYLOAD_TYPE.upper()),
+        lambda e: e.update(payloadType=PAYLOAD_TYPE.upper()),
         "expected the payloadType",
     ),
-    "a parameter": (lambda e: e.update(payload_type=PAYLOAD_TYPE + ";v=1"), "expected the payloadType"),
+    "a parameter": (lambda e: e.update(payloadType=PAYLOAD_TYPE + ";v=1"), "expected the payloadType"),
     "no payload": (lambda e: e.pop("payload"), "payload is missing"),
     "a payload as object": (lambda e: e.update(payload={}), "payload: expected a string"),
     "no signatures": (lambda e: e.pop("signatures"), "signatures is missing"),
