@@ -7,8 +7,10 @@ import pytest
 
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.finding_types import read_findings
+from quorumseal.record.finding_types import Finding, read_findings
+from quorumseal.record.severity import Severity
 from quorumseal.statements.notes import Evidence, RequestNotes, decision_notes, require_readable
+from signer_agent.inspection.inspector_runner import InspectionResult
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
@@ -43,7 +45,13 @@ def test_a_last_approver_who_is_not_a_witness_is_told_that_a_cosignature_is_pend
     assert "as soon as a witness cosigns" in people.run("dan", f"{APPROVE} --yes").text
 
 
-def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
+def test_an_approval_signs_the_findings_that_were_shown(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unread = Finding(code="evidence", severity=Severity.UNKNOWN, message="The evidence was not evaluated")
+    monkeypatch.setattr(
+        "signer_agent.review.review.inspect_release", lambda *_: InspectionResult(findings=(unread,))
+    )
     people.run("rita", f"{START} --evidence {ARTIFACT}")
     answer = people.run("alice", f"{APPROVE} --yes --json")
     signed = read_findings(
