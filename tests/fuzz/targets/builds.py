@@ -49,7 +49,7 @@ def evidence() -> Iterator[bytes]:
     )
     yield b'<testsuite><testcase name="a"><failure/></testcase></testsuite>'
     yield b'<testsuite><testcase name="a"><system-out/></testcase></testsuite>'
-    rule = {"id": "CVE-1", "properties": {"security-mark": "9.8"}}
+    rule = {"id": "CVE-1", "properties": {"security-severity": "9.8"}}
     result = {"ruleId": "CVE-1", "level": "error", "message": {"text": "a"}}
     excuse = {"vulnerability": {"name": "CVE-1"}, "status": "not_affected", "products": [{"@id": "a"}]}
     listed = {"type": "library", "name": "qs", "version": "1", "components": [{"type": "library"}]}

@@ -89,10 +89,13 @@ def _write_answer(method: str, draft: bytes) -> bytes:
 
 
 def _open_agent(link: Any, replica: bytes = b"") -> Agent:
-    database = sqlite3.connect(":memory:", isolation_level=None)
-    if replica:
-        database.deserialize(replica)
-    with patch("sqlite3.connect", lambda *_, **__: database):
+    def connect_in_memory(*_: object, **__: object) -> sqlite3.Connection:
+        database = sqlite3.Connection(":memory:", isolation_level=None)
+        if replica:
+            database.deserialize(replica)
+        return database
+
+    with patch("sqlite3.connect", connect_in_memory):
         return Agent(_HOME, link)
 
 
