@@ -12,6 +12,15 @@ from tests.harness.process_org import ProcessOrg
 
 MAX_COMMANDS = 48
 UNWANTED = {"coordinator", "jwt", "auditor", "sqlalchemy", "tarfile", "tomlkit", "xml", "zipfile"}
+UNRELATED_FEATURES = {
+    "quorumseal.channels",
+    "quorumseal.interop",
+    "quorumseal.oci.image_parser",
+    "quorumseal.oci.registry",
+    "quorumseal.pages",
+    "quorumseal.release_key",
+    "signer_agent.release_key",
+}
 
 
 @pytest.mark.slow
@@ -24,6 +33,7 @@ def test_approve_loads_no_reader_of_archives_or_reports(team: ProcessOrg) -> Non
     starters = {"child_process", "diff_display", "image_lookup", "inspector_runner"}
     assert {name.split(".")[2] for name in loaded if name.startswith("signer_agent.inspection.")} <= starters
     assert not loaded & UNWANTED
+    assert not loaded & UNRELATED_FEATURES
     assert not loaded & {"quorumseal.kernel.verifier", "quorumseal.rules.proposals"}
     # gRPC itself imports the empty top-level packages of its extensions, if they are installed.
     assert not [

@@ -3,6 +3,7 @@
 
 import ast
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,6 +12,8 @@ from quorumseal.cli.command_table import COMMANDS
 from quorumseal.cli.options import home_option
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.errors import EXPLANATIONS, explain_to_member
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.extensions_and_reports import check_open
 
 PACKAGE = Path(quorumseal.__file__).parent
 UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
@@ -29,14 +32,29 @@ def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() ->
         )
         for node in ast.walk(ast.parse(file.read_bytes()))
     )
-    calls = (
+    calls = [
         node
         for node in nodes
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("require", "QuorumsealError")
-    )
+    ]
     codes = {str(code.value) for call in calls if isinstance(code := call.args[-1], ast.Constant)}
     assert len(codes) > 80
     assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
+    causes = {
+        f"{ast.literal_eval(call.args[-1])} {ast.literal_eval(fact.value)}"
+        for call in calls
+        for fact in call.keywords
+        if fact.arg == "cause" and isinstance(fact.value, ast.Constant)
+    }
+    assert len(causes) > 30
+    assert causes - {row[0] for row in EXPLANATIONS} == set()
+
+
+@pytest.mark.parametrize("ending", EndReason)
+def test_every_way_in_which_a_ceremony_ends_has_its_own_message(ending: EndReason) -> None:
+    with pytest.raises(QuorumsealError) as refused:
+        check_open(Mock(ending=ending, release="widget@1.0"))
+    assert refused.value.code_and_cause in {row[0] for row in EXPLANATIONS}
 
 
 def test_every_command_that_an_error_message_suggests_exists() -> None:

@@ -99,6 +99,10 @@ def test_every_client_and_server_error_code_has_a_message() -> None:
     codes = {code for path in files for code in raised.findall(path.read_text())}
     assert len(codes) > 25
     assert codes - {row[0] for row in EXPLANATIONS} <= RETRYABLE_CODES
+    with_cause = re.compile(rf'{raised.pattern}, cause="(\w+)"')
+    causes = {" ".join(found) for path in files for found in with_cause.findall(path.read_text())}
+    assert causes
+    assert causes - {row[0] for row in EXPLANATIONS} == set()
 
 
 def test_the_message_for_an_unreachable_coordinator_depends_on_the_cause() -> None:

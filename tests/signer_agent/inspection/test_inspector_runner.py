@@ -20,7 +20,7 @@ SAMPLE = InspectionInput(
 HONEST = """
 import json, sys
 name = json.load(sys.stdin)["artifacts"][0]["name"]
-finding = {"code": "install-script", "mark": "critical", "says": "A new script runs", "quotes": [name]}
+finding = {"code": "install-script", "severity": "critical", "message": "A script runs", "details": [name]}
 print(json.dumps({"findings": [finding], "checks": ["scan"], "failed": []}), flush=True)
 """
 

@@ -198,7 +198,7 @@ def test_an_unchanged_listing_is_not_sent_again(world: MonitorHarness, kind: str
     assert read(registry, fetcher) == read(registry, fetcher)
     registry.publish("1.0.1")
     assert len(read(registry, fetcher)[0]) == 2
-    assert [status for path, _, status in registry.requests if path != "/config.json"] == [200, 304, 200]
+    assert [status for _, _, status in registry.requests] == [200, 304, 200]
 
 
 @each_kind_but_oci

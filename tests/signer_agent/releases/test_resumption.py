@@ -297,6 +297,7 @@ def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: CliOrg) -> No
     approved.org.change(rules=(rule("release", quorum, REQUESTER_ROLES),))
     approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, "alice") == ["decision.checks"]
+    assert "requires the check scan" in approved.refused("alice", "approve --reapprove --yes").text
 
 
 def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: CliOrg) -> None:
