@@ -43,7 +43,7 @@ class DatabaseOrg(InMemoryOrg):
         self.writer = self.start()
         if error := self.writer.run(
             lambda batch: batch.state_machine.adopt_policy(first_proposal(**changes))
-        ).exception():
+        ).exception(MAX_WAIT_SECONDS):
             self.stop()
             raise error
 

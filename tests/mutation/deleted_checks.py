@@ -50,6 +50,8 @@ TESTS: Final = (
     "tests/coordinator/membership",
     "tests/coordinator/writer",
     "tests/coordinator/log",
+    "tests/coordinator/artifacts",
+    "tests/signer_agent/replica",
     "tests/signer_agent/releases",
     "tests/signer_agent/organization",
     "tests/compatibility/test_other_versions.py",

@@ -62,7 +62,7 @@ def keep_only(survivor: str, db_org: DatabaseOrg, cluster: Cluster) -> None:
 def wait_until_it_serves(writer: Writer) -> None:
     def has_answered() -> bool:
         assert writer.failure is None
-        return writer.is_serving and writer.run(lambda _: None).exception() is None
+        return writer.is_serving and writer.run(lambda _: None).exception(MAX_WAIT_SECONDS) is None
 
     eventually(has_answered)
 

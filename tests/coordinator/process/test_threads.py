@@ -20,7 +20,7 @@ def test_a_full_queue_refuses_new_items_and_completes_accepted_ones_in_order() -
     assert waiting.wait(0) == ["b", "c"]
     waiting.fail_all(QuorumsealError("some.code"))
     assert first.result(MAX_WAIT_SECONDS) == 1
-    assert isinstance(last.exception(), QuorumsealError)
+    assert isinstance(last.exception(MAX_WAIT_SECONDS), QuorumsealError)
     assert waiting.oldest_seconds == 0
 
 

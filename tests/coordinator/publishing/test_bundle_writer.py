@@ -16,7 +16,7 @@ from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import secret
-from tests.harness.waiting import eventually
+from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
@@ -131,7 +131,7 @@ def test_the_status_file_is_signed_again_daily_unless_the_log_was_rolled_back(db
             db_org.wait(DAY)
             assert open_status(bundle_writer.get_published(None).status, db_org.trust).signed_at == db_org.now
         later = Checkpoint(db_org.state.policy.log.origin, 99, bytes(32))
-        db_org.writer.cosign(sign_checkpoint(later, secret("log"))).exception()
+        db_org.writer.cosign(sign_checkpoint(later, secret("log"))).exception(MAX_WAIT_SECONDS)
         with refuses("log.rolled_back"):
             bundle_writer.get_published(None)
 

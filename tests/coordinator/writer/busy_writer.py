@@ -48,10 +48,10 @@ def main(database: str, directory: str) -> None:
     writer.start()
     for number in count():
         for answer in [writer.run(partial(ask, f"{os.getpid()}.{number}.{index}")) for index in range(4)]:
-            if answer.exception() is None:
+            if (error := answer.exception(MAX_WAIT_SECONDS)) is None:
                 os.write(1, f"{answer.result(MAX_WAIT_SECONDS)}\n".encode())
             else:
-                assert getattr(answer.exception(), "code", "").startswith("coordinator."), answer.exception()
+                assert getattr(error, "code", "").startswith("coordinator."), error
                 time.sleep(0.01)
 
 

@@ -59,7 +59,7 @@ def test_queued_statements_share_one_transaction_and_duplicates_are_logged_once(
     db_org.writer.watch(heads.append)
     with one_batch(db_org):
         answers = [send(db_org, request) for request in drafts * 2]
-    assert not any(future.exception() for future in answers)
+    assert not any(future.exception(MAX_WAIT_SECONDS) for future in answers)
     assert len(heads) == 1
     assert len(db_org.head.state.open_ceremonies) == db_org.head.state.size - db_org.state.size == 5
 
@@ -75,7 +75,7 @@ def test_a_failing_work_item_is_rolled_back_without_affecting_the_rest_of_its_ba
     first, bad, last = (db_org.draft(version=version) for version in "123")
     with one_batch(db_org):
         answers = [send(db_org, first), send(db_org, bad, fail), send(db_org, last)]
-    assert [future.exception() for future in answers] == [None, error, None]
+    assert [future.exception(MAX_WAIT_SECONDS) for future in answers] == [None, error, None]
     for request in (first, last):
         InMemoryOrg.submit(db_org, sign(request, "rita"))
     db_org.submit(sign(bad, "rita"))
@@ -213,7 +213,7 @@ def test_one_batch_may_end_a_log_and_begin_the_next(db_org: DatabaseOrg) -> None
     with one_batch(db_org):
         last_of_old = send(db_org, asked)
         first_of_new = db_org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal))
-    assert (last_of_old.exception(), first_of_new.exception()) == (None, None)
+    assert (last_of_old.exception(MAX_WAIT_SECONDS), first_of_new.exception(MAX_WAIT_SECONDS)) == (None, None)
     InMemoryOrg.submit(db_org, sign(asked, "rita"))
     last = db_org.checkpoint()
     InMemoryOrg.adopt(db_org, proposal)
