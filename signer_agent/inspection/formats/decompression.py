@@ -8,6 +8,7 @@ import time
 import zlib
 from collections.abc import Iterator
 from functools import cache
+from importlib import import_module
 from types import ModuleType
 from typing import Final, Protocol
 
@@ -130,13 +131,9 @@ class _Deflate:
 def load_zstd() -> ModuleType | None:
     """Return the zstd module, or None if it is not installed. Python 3.14 and later include zstd."""
     try:
-        if sys.version_info >= (3, 14):
-            from compression import zstd
-        else:
-            from backports import zstd
+        return import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
     except ImportError:
         return None
-    return zstd
 
 
 def find_compression(head: bytes) -> str:
