@@ -13,9 +13,10 @@ from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
+from math import inf
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Final, NoReturn
 
 from auditor.log_source import (
     AgainstOption,
@@ -47,14 +48,15 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import end_reason_of
-from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.notes import find_ticket
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.context import AgentContext, open_agent_context
+from signer_agent.agent import Agent
+from signer_agent.replica.replica import Replica
+from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
 Write an audit pack to a new directory. The pack contains the whole log, and
@@ -135,14 +137,13 @@ def _stream(source: LogSource, options: Options) -> int:
         next_step = "Use --position instead of --since or --until. To read a file, use --entries."
         raise UserFacingError("usage.arguments", reason, next_step)
     position: int = options.position
-    if options.follow:
-        with open_agent_context(options) as context:
-            follow_log(context, position)
-    elif source.copy is None:
-        with open_agent_context(options) as context, context.log():
-            state, history = _read_all_logs(context)
-            _check_position(position, state.size)
-            write_entries(context.entries(position), position, history)
+    if source.copy is None:
+        with open_agent(options, waits_seconds=inf) as agent:
+            if options.follow:
+                follow_log(agent, position)
+            _sync_all_logs(agent)
+            _check_position(position, agent.state.size)
+            _write_replica(agent.history, position)
     else:
         with open_audit(source, options) as audit:
             _check_position(position, audit.state.size)
@@ -150,11 +151,16 @@ def _stream(source: LogSource, options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_all_logs(context: AgentContext) -> tuple[LogState, LogHistory]:
-    """Return the log from the oldest entry that still exists, so that every run numbers the entries alike."""
-    if (error := context.read_all_logs()) and error.code != "log.missing":
+def _sync_all_logs(agent: Agent, *, wait_seconds: float = 0) -> None:
+    """Read the log from the oldest entry that still exists, so that every run numbers the entries alike."""
+    agent.sync(wait_seconds=wait_seconds)
+    if (error := agent.read_all_logs()) and error.code != "log.missing":
         raise error
-    return context.stored_log()
+
+
+def _write_replica(replica: Replica, position: int) -> int:
+    logs = (replica.entries(log, max(position - log.first, 0), log.size) for log in replica.logs())
+    return write_entries((entry for entries in logs for entry in entries), position, replica)
 
 
 def _check_position(position: int, size: int) -> None:
@@ -199,7 +205,7 @@ _WAIT_SECONDS: Final = 30
 _RETRY_SECONDS: Final = 2
 
 
-def follow_log(context: AgentContext, position: int) -> None:
+def follow_log(agent: Agent, position: int) -> NoReturn:
     """Print entries until interrupted.
 
     Printing is retried while the coordinator is unreachable, and any other error is raised.
@@ -207,9 +213,8 @@ def follow_log(context: AgentContext, position: int) -> None:
     wait, is_unreachable = 0, False
     while True:
         try:
-            with context.log(wait_seconds=wait):
-                _, history = _read_all_logs(context)
-                position = write_entries(context.entries(position), position, history)
+            _sync_all_logs(agent, wait_seconds=wait)
+            position = _write_replica(agent.history, position)
             wait, is_unreachable = _WAIT_SECONDS, False
         except QuorumsealError as error:
             if error.code != "coordinator.unreachable":

@@ -5,6 +5,7 @@ from argparse import ArgumentParser
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
+from math import inf
 from pathlib import Path
 
 from auditor.log_verification.context import (
@@ -31,7 +32,8 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.trust_context import read_trust_file
-from signer_agent.context import AgentContext, open_agent_context
+from signer_agent.agent import Agent
+from signer_agent.startup import open_agent
 
 
 class SourceOptions(AgentOptions, PeriodOptions):
@@ -111,12 +113,13 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
     trust = None if source.trust is None else read_trust_file(source.trust)
     with ExitStack() as stack:
         if source.copy is None:
-            context = stack.enter_context(open_agent_context(options))
-            pinned = trust.root if trust else context.pinned
-            sync_error = _try_sync(context)
-            earlier_logs_error = context.read_all_logs()
-            replay = stack.enter_context(_replay(context.copy(), "Your copy of the log", pinned))
-            attachments = None if sync_error else context.attachments
+            # With a time limit, the audit could mistake a slow download for missing data.
+            agent = stack.enter_context(open_agent(options, waits_seconds=inf))
+            pinned = trust.root if trust else agent.require_trust().root
+            sync_error = _try_sync(agent)
+            earlier_logs_error = agent.read_all_logs()
+            replay = stack.enter_context(_replay(agent.copy(), "Your copy of the log", pinned))
+            attachments = None if sync_error else agent.attachments
             audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
             if sync_error is not None:
                 _record_sync_error(audit, sync_error)
@@ -141,21 +144,21 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
         yield audit
 
 
-def _try_sync(context: AgentContext) -> QuorumsealError | None:
+def _try_sync(agent: Agent) -> QuorumsealError | None:
     """Update the agent's replica, and return the error if that fails.
 
     An outdated replica is still audited, because it may contain proof of the coordinator's misbehavior. The
     error from the update is raised only if the local replica of the log cannot be read either.
     """
     try:
-        with context.log():
-            return None
+        agent.sync()
     except QuorumsealError as error:
         try:
-            next(context.copy(), None)
+            next(agent.copy(), None)
         except QuorumsealError:
             raise error from None
         return error
+    return None
 
 
 def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None:
@@ -171,8 +174,8 @@ def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None
 
 def _find_pinned_root(options: SourceOptions) -> str:
     try:
-        with open_agent_context(options) as context:
-            return context.pinned
+        with open_agent(options) as agent:
+            return agent.require_trust().root
     except QuorumsealError:
         reason = "No trust file was specified. Anyone can fabricate a log, so the audit requires one"
         next_step = "Add --trust FILE, using a trust file that you obtained separately from the log."

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives background services and the audit access to an agent's verified log, but not to its signing key."""
+"""Gives background services access to an agent's verified log, but not to its signing key."""
 
 import threading
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
 from math import inf
@@ -14,9 +14,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rpc.artifact_transfer import download_artifact
-from quorumseal.rpc.transfer_files import Item
 from quorumseal.rpc.transport import CoordinatorTimeBudget
-from quorumseal.statements.attachments import Attachment
 from signer_agent.agent import Agent
 from signer_agent.replica.errors import explain
 from signer_agent.startup import open_agent
@@ -45,11 +43,6 @@ class AgentContext:
     def settings_file(self) -> Path:
         """The path of ``agent.toml``, in which each service has its own table."""
         return self._agent.home.settings_file
-
-    @property
-    def pinned(self) -> str:
-        """The digest of the root of trust that the agent's owner has confirmed."""
-        return self._agent.require_trust().root
 
     @property
     def name(self) -> str:
@@ -89,13 +82,9 @@ class AgentContext:
                 self._agents.pop(threading.current_thread()).close()
             raise
 
-    @contextmanager
-    def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, LogHistory]]:
-        """Open the current state and history of the log.
-
-        This method may first wait up to ``wait_seconds`` for an entry that was added since the previous call.
-        """
-        yield self._agent.sync(wait_seconds=wait_seconds), self._agent.history
+    def synced_log(self) -> tuple[LogState, LogHistory]:
+        """Update the agent's replica, and return its state and history."""
+        return self._agent.sync(), self._agent.history
 
     def stored_log(self) -> tuple[LogState, LogHistory]:
         """Return the state and history in the agent's replica, without contacting the coordinator."""
@@ -128,25 +117,11 @@ class AgentContext:
         agent.time_budget = CoordinatorTimeBudget(seconds)
         return agent
 
-    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        """Return the available attachments that have these digests, keyed by digest."""
-        return self._agent.attachments(digests)
-
     def report(self, service: str, about: str, error: UserFacingError | None) -> bool:
         """Record or clear a service's current error, as ``ErrorReporter`` describes."""
         before = self._last_errors.get((service, about))
         self._last_errors[service, about] = error
         return str(before) != str(error)
-
-    def entries(self, position: int) -> Iterator[bytes]:
-        """Yield the log entries from ``position`` onward, as of the most recent call to ``log``."""
-        replica = self._agent.history
-        for log in replica.logs():
-            yield from replica.entries(log, max(position - log.first, 0), log.size)
-
-    def copy(self) -> Iterator[Item]:
-        """Yield all logs and the stored attachments, without fetching new entries first."""
-        return self._agent.copy()
 
     def close(self) -> None:
         """Close the agents that belong to the current thread or to threads that have exited."""
@@ -159,7 +134,7 @@ class AgentContext:
 def open_agent_context(options: AgentOptions) -> Iterator[AgentContext]:
     """Open a context for one command, without an overall time limit for the coordinator.
 
-    An audit reads the whole log. With a time limit, it could mistake data that it had no time to download
+    The monitor reads the whole log. With a time limit, it could mistake data that it had no time to download
     for data that is missing.
     """
     with closing(AgentContext(partial(open_agent, options, waits_seconds=inf))) as context:

@@ -41,10 +41,8 @@ def compare_pages(context: AgentContext) -> bool:
         True if the policy uses at least one approval page and all pages passed the check.
     """
     people: dict[str, list[str]] = {}
-    with (
-        suppress(QuorumsealError),
-        context.log() as (state, _),
-    ):  # The agent reports an unavailable log itself.
+    with suppress(QuorumsealError):  # The agent reports an unavailable log itself.
+        state, _ = context.synced_log()
         for signer in state.policy.signers:
             for page in {key.application or "" for key in signer.keys if key.is_passkey}:
                 people.setdefault(page, []).append(signer.name)

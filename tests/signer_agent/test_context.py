@@ -12,8 +12,9 @@ def test_a_submission_by_one_thread_does_not_change_the_state_that_another_is_re
     agent_factory: AgentFactory,
 ) -> None:
     context, asked = AgentContext(lambda: agent_factory.open("dan")), agent_factory.org.draft("dan")
-    with context.log() as (state, history), ThreadPoolExecutor(1) as other:
+    state, history = context.synced_log()
+    with ThreadPoolExecutor(1) as other:
         other.submit(lambda: context._agent.send(sign(asked, "dan"), ())).result(MAX_WAIT_SECONDS)
         assert (state.open_ceremonies, ceremonies_of(history, "widget", "1.0")) == ({}, [])
-    with context.log() as (state, _):
-        assert [*state.open_ceremonies] == [asked.digest]
+    state, _ = context.synced_log()
+    assert [*state.open_ceremonies] == [asked.digest]

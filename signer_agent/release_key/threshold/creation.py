@@ -73,9 +73,9 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
     names, products = options.holders or frozenset(), frozenset({product})
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
     with open_agent_context(options) as context:
-        with context.log() as (state, _):
-            config = policy_config_of(state.root, state.policy)
-            former = require_readable(state.settings).holders
+        state, _ = context.synced_log()
+        config = policy_config_of(state.root, state.policy)
+        former = require_readable(state.settings).holders
         check_holder_options(names, needed, one_administrator, state.policy)
         if context.name not in config.root:
             reason = "Only a policy administrator can propose a release key"

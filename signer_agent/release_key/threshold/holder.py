@@ -136,12 +136,12 @@ class KeyShareHolder:
     def answer(self, serialized: bytes) -> HolderResponse:
         """Check an untrusted, serialized ``HolderRequest`` and respond to it, or raise an error to refuse."""
         request, nonces, self._nonces = read_object(serialized, HolderRequest), self._nonces, None
-        with self._context.log() as (state, history):
-            require_readable(state.settings)
-            if request.sign and self._record and nonces:
-                return HolderResponse(part=self._sign(request.sign, self._record, nonces, state, history))
-            if request.compare:
-                return self._compare(request.compare.key, [policy.policy for policy in all_policies(history)])
+        state, history = self._context.synced_log()
+        require_readable(state.settings)
+        if request.sign and self._record and nonces:
+            return HolderResponse(part=self._sign(request.sign, self._record, nonces, state, history))
+        if request.compare:
+            return self._compare(request.compare.key, [policy.policy for policy in all_policies(history)])
         if request.agree:
             return HolderResponse(agrees=self._agrees(request.agree, state.policy))
         if request.confirm:

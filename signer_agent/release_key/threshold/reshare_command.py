@@ -53,9 +53,9 @@ class Options(HolderOptions):
 
 def run(options: Options) -> int:
     with open_agent_context(options) as context:
-        with context.log() as (state, history):
-            holders = require_readable(state.settings).holders
-            policies = [policy.policy for policy in all_policies(history)]
+        state, history = context.synced_log()
+        holders = require_readable(state.settings).holders
+        policies = [policy.policy for policy in all_policies(history)]
         if holders is None:
             reason = "The policy has no threshold release key, so there is nothing to reshare"
             command = "quorumseal release-key create --help"

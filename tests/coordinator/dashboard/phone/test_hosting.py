@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests generating the approval page, and the agents' check of the hosted copy."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 
 import pytest
@@ -28,9 +26,8 @@ class Agent:
         self._org = InMemoryOrg(signers=(*(member for member in POLICY.signers if member.name != "bob"), pia))
         self.troubles: list[str] = []
 
-    @contextmanager
-    def log(self) -> Iterator[Any]:
-        yield self._org.state, self._org.store
+    def synced_log(self) -> Any:
+        return self._org.state, self._org.store
 
     def report(self, _service: str, _about: str, trouble: UserFacingError | None) -> bool:
         self.troubles += [trouble.reason] if trouble else []
