@@ -33,7 +33,7 @@ from quorumseal.channels.notification import (
     members,
     without_agent,
 )
-from quorumseal.channels.settings import SERVICE, NotificationSettings
+from quorumseal.channels.settings import SERVICE, NotificationSettings, read_settings
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Document, read_file, write_file
@@ -48,6 +48,7 @@ from quorumseal.replay.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.services import reporting
+from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.formatting import names_text
 
 MAX_NOTIFICATION_AGE: Final = timedelta(days=7)
@@ -308,3 +309,20 @@ def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:
     texts = (matter, f"{matter} {notification.round}")
     ever, now = (sha256(text.encode()).digest()[:_MARK_BYTES] for text in texts)
     return ever, now
+
+
+def serve(context: ServiceContext, stop: threading.Event) -> None:
+    """Run a dispatcher thread for each configured channel until ``stop`` is set."""
+    with reading_settings(context.settings_file, "notifications") as fields:
+        if not fields.names():
+            return
+        settings = read_settings(fields, context.settings_file.parent)
+    dispatchers = {name: ChannelDispatcher(context, settings, name) for name in settings.channels}
+    threads = [
+        threading.Thread(target=dispatcher.follow, args=(stop,), name=name, daemon=True)
+        for name, dispatcher in dispatchers.items()
+    ]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()

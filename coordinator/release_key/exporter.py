@@ -6,15 +6,12 @@ goes into them. A compromised signing host therefore cannot make the coordinator
 """
 
 import logging
-import threading
 from collections.abc import Mapping
 from datetime import timedelta
-from functools import partial
 from typing import Final
 
 from coordinator.release_key.key_manager import ThresholdKeyManager
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.kernel.signers import Key
 from quorumseal.release_key import DIRECTORY
@@ -40,14 +37,6 @@ _REPORT_UNSIGNED_FOR: Final = timedelta(days=7)
 
 After this period, the release is only logged and skipped, because a new key encounters many old releases.
 """
-
-
-def publish_signatures(
-    context: ServiceContext, stop: threading.Event, key_manager: ThresholdKeyManager
-) -> None:
-    """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
-    make = partial(make_files, context, key_manager=key_manager)
-    ReleaseExporter(context, DIRECTORY, make, edition=edition_of).follow(stop)
 
 
 def edition_of(state: LogState, ceremony: CeremonyState) -> str:

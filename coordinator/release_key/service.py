@@ -7,12 +7,15 @@ missing, the coordinator therefore reports an error instead of silently publishi
 
 import threading
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from coordinator.publishing.export_progress import CURSOR_KEY
+from coordinator.release_key.exporter import edition_of, make_files
 from coordinator.release_key.key_manager import ThresholdKeyManager
 from coordinator.release_key.policy_updates import PolicySender
 from coordinator.services.context import ServiceContext
+from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import QuorumsealError
 from quorumseal.release_key import DIRECTORY
 
@@ -26,11 +29,10 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
         while not _has_work(context):
             if stop.wait(_PAUSE_SECONDS):
                 return
-        from coordinator.release_key.exporter import publish_signatures
-
         # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
         threading.Thread(target=policy_sender.follow, args=(stop,), name="policy sender", daemon=True).start()
-        publish_signatures(context, stop, key_manager)
+        make = partial(make_files, context, key_manager=key_manager)
+        ReleaseExporter(context, DIRECTORY, make, edition=edition_of).follow(stop)
 
 
 def _has_work(context: ServiceContext) -> bool:

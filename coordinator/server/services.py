@@ -4,7 +4,7 @@
 from typing import Final
 
 from coordinator.dashboard import service as dashboard
-from coordinator.notifications import service as notifications
+from coordinator.notifications import dispatcher as notifications
 from coordinator.release_key import service as release_key
 from coordinator.services import oidc_admission, timestamps
 

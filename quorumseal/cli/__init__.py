@@ -7,8 +7,8 @@ the arguments into the module's typed ``Options`` class. If a command or an opti
 the error and returns the corresponding exit code.
 
 The commands themselves are in the packages whose work they expose: ``quorumseal.verification``,
-``signer_agent``, ``coordinator.commands``, and ``auditor``. They share the option groups in ``options`` and
-``deadline_option``, and they interact with the user through ``prompts``.
+``signer_agent``, ``coordinator.commands``, and ``auditor``. They share the option groups in ``options``,
+and they interact with the user through ``prompts``.
 
 The only command in this package is ``doctor_command``, because it examines both agents and coordinators.
 ``doctor_results`` defines the results that their checks return.

@@ -2,19 +2,20 @@
 """Provides the context in which release commands run: the agent, the user's options, and the output."""
 
 import sys
-from argparse import ArgumentParser
+from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
-from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.errors import ExitCode, FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
@@ -203,3 +204,16 @@ def add_statement_options(parser: ArgumentParser) -> None:
     add_request_option(parser)
     add_yes_option(parser)
     add_agent_options(parser)
+
+
+def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:
+    """Add ``--deadline``. The help text consists of ``about``, followed by examples of durations."""
+    about += ", such as 12h, 2d, or 3bd (business days)"
+    parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
+
+
+def _read_span(text: str) -> Duration:
+    try:
+        return read_duration(text)
+    except FormatError as error:
+        raise ArgumentTypeError(str(error.facts["detail"])) from None

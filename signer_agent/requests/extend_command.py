@@ -4,7 +4,6 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
@@ -13,7 +12,12 @@ from quorumseal.statements.calendar import Duration
 from quorumseal.statements.notes import Extension
 from quorumseal.system.business_time import end_of
 from quorumseal.terminal.times import time_text
-from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
+from signer_agent.releases.command_context import (
+    StatementOptions,
+    add_deadline_option,
+    add_statement_options,
+    open_context,
+)
 from signer_agent.releases.release_argument import add_release_argument, describe_request
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 

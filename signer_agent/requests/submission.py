@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Final
 
-from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import FormatError
@@ -33,7 +32,7 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
 from signer_agent.agent import Agent
-from signer_agent.releases.command_context import CommandContext
+from signer_agent.releases.command_context import CommandContext, add_deadline_option
 from signer_agent.releases.release_argument import ReleaseId, describe_request
 from signer_agent.releases.suggestions import suggesting
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reviews a request on the signer's own computer, and signs the signer's approval or rejection.
 
-``review`` builds a list of findings from several sources. ``ci_job`` verifies the token of a request that
+``review`` builds a list of findings from several sources. It first verifies the token of a request that
 came from a CI job. ``local_artifacts`` and ``images`` compare the signer's copies of the files, and the
 images in their registries, with the hashes in the request. ``log_findings`` looks for anything unusual in
 the log. ``inspection`` passes the files and the requester's ``evidence`` to the inspector, which examines
