@@ -54,6 +54,7 @@ class ServiceContext:
         self.put_beside = bundle_writer.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
+        """Authenticates callers of the ``RequestReleaseForJob`` RPC. The service for CI jobs sets it."""
         self.is_uploading: Callable[[CeremonyState], bool] = lambda _: False
         writer.watch(self._wake)
 
@@ -145,10 +146,6 @@ class ServiceContext:
     def answer_calls(self, service: str, handler: CallHandler) -> None:
         """Register the handler for the messages that agents send to a service with ``AgentContext.call``."""
         self.handlers[service] = handler
-
-    def admit_jobs(self, admit: JobAdmission) -> None:
-        """Register the function that authenticates callers of the ``RequestReleaseForJob`` RPC."""
-        self.job_admission = admit
 
     def expect(self, service: str) -> None:
         """Declare that a service publishes files for releases, so that ``fetch`` can report pending ones."""

@@ -156,7 +156,7 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
         fields.require_known("job_key")
         source = resolve_source(fields.text("job_key"), context.settings_file.parent)
     key = open_key(source, bytes)
-    context.admit_jobs(OidcAdmission(context, key).admit)
+    context.job_admission = OidcAdmission(context, key).admit
     JobResumer(context, key).follow(stop)
 
 

@@ -96,7 +96,7 @@ def _write(
         yield "SHA256SUMS.sig", key.sign(sums)
         yield "SHA256SUMS.ssh.sig", ssh_signature(sums, key)
         yield "SHA256SUMS.asc", openpgp_signature(sums, key, request.signed_at)
-        yield "files.sigstore.json", attest_files(organization, request, files, key)
+        yield "files.sigstore.json", _attest(RELEASED_FILES, organization, request, files, key)
 
 
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
@@ -104,11 +104,6 @@ RELEASED_IMAGE: Final = "https://quorumseal.dev/released-image/v1"
 """Images have their own predicate type, so that a file with a manifest's bytes cannot pass as an image."""
 VERIFICATION_SUMMARY: Final = "https://slsa.dev/verification_summary/v1"
 LEVEL: Final = "QUORUM_APPROVED"
-
-
-def attest_files(organization: str, request: Request, files: Sequence[Subject], key: PrivateKey) -> bytes:
-    """Return a Sigstore bundle in which the release key attests that ``files`` belong to the release."""
-    return _attest(RELEASED_FILES, organization, request, files, key)
 
 
 def sign_images(organization: str, request: Request, policy: Policy, key: PrivateKey) -> list[JsonValue]:

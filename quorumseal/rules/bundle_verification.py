@@ -10,19 +10,14 @@ from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, ver
 
 
 def verify_whole_release(
-    bundle: bytes,
-    trust: TrustFile,
-    *,
-    status: VerifiedStatus | None,
-    at: datetime,
-    allow_break_glass: bool = False,
+    bundle: bytes, trust: TrustFile, *, status: VerifiedStatus | None, at: datetime
 ) -> Commit:
     """Verify a bundle without the release's files, and return its commit.
 
     This is for callers that vouch for all artifacts of a release without having them. The hash of every
     artifact in the request is checked against the known revocations (specification rule V6).
     """
-    inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
+    inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=False)
     commit = verify(bundle, trust, inputs, status=status, at=at).commit
     request = commit.ceremony.request
     check_not_revoked(request, {subject.digest.sha256 for subject in request.artifacts}, trust, status, at)

@@ -3,7 +3,7 @@
 
 import codecs
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -43,9 +43,15 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
     earlier = inputs.baseline.evidence if inputs.baseline else ()
     if not (inputs.evidence or earlier or inputs.checks & INSPECTED_CHECKS):
         return EvidenceEvaluation()  # Returning early avoids the cost of importing the parsers.
+    from signer_agent.inspection.evidence.files import write_claims
+
+    for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
+        codecs.lookup(encoding)
     files, artifacts = _load(inputs.evidence), {file.name: _find_digests(file) for file in inputs.artifacts}
     try:
-        findings, lists = _read_claims(inputs, files, _load(earlier), artifacts, until)
+        read = partial(write_claims, inputs, files, _load(earlier), artifacts)
+        answer = run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
+        findings, lists = read_answer(answer)
     except ValueError:
         return EvidenceEvaluation(findings=(_UNREADABLE,))
     claimed = {finding.code for finding in findings if finding.severity is Severity.CLAIM}
@@ -62,24 +68,6 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
     scripted = frozenset(lists.get("scripted", ()))
     return EvidenceEvaluation(
         findings=tuple(findings), passed=frozenset(passed), packages_with_scripts=scripted
-    )
-
-
-def _read_claims(
-    inputs: InspectionInput,
-    files: Mapping[str, bytes | None],
-    earlier: Mapping[str, bytes | None],
-    artifacts: Mapping[str, frozenset[str]],
-    until: float,
-) -> tuple[list[Finding], dict[str, list[str]]]:
-    """Return the findings about the reports, and the names of signed files and of packages with scripts."""
-    from signer_agent.inspection.evidence.files import write_claims
-
-    for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
-        codecs.lookup(encoding)
-    read = partial(write_claims, inputs, files, earlier, artifacts)
-    return read_answer(
-        run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
     )
 
 
