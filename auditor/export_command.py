@@ -51,6 +51,7 @@ from quorumseal.replay.ceremony_state import end_reason_of
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.notes import find_ticket
+from quorumseal.system.files import on_os_error
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -173,14 +174,11 @@ def _check_position(position: int, size: int) -> None:
 
 def _write(audit: AuditContext, sample: SampleSpec | None, directory: str) -> AuditSummary:
     """Write the pack atomically, in a directory that only its owner can read."""
-    try:
+    with on_os_error(f"Cannot write {shell_quote(directory)}", "Check the permissions and free disk space."):
         with TemporaryDirectory(prefix=".quorumseal-", dir=Path(directory).absolute().parent) as drafts:
             (draft := Path(drafts, "pack")).mkdir(mode=0o700)
             summary = write_pack(audit, sample, draft)
             draft.rename(directory)
-    except OSError as error:
-        reason = f"Cannot write {shell_quote(directory)}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Check the permissions and free disk space.") from None
     return summary
 
 

@@ -36,7 +36,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.keys.key_loader import create_key_file
 from quorumseal.rpc.addresses import host_of, is_loopback
 from quorumseal.rpc.invitations import SERVER_NAME
-from quorumseal.system.files import write_private_file
+from quorumseal.system.files import on_os_error, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 
 _DATABASE: Final = "coordinator.db"
@@ -181,12 +181,9 @@ def write_new_file(directory: DataDirectory, name: str, data: bytes) -> None:
 
 
 def _make_private_directory(path: Path) -> None:
-    try:
+    problem = f"Cannot write to {shell_quote(str(path))}"
+    with on_os_error(problem, "Fix the problem, or specify a different directory with --data-dir."):
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
-    except OSError as error:
-        reason = f"Cannot write to {shell_quote(str(path))}: {error.strerror}"
-        next_step = "Fix the problem, or specify a different directory with --data-dir."
-        raise UserFacingError("usage.file", reason, next_step) from None
 
 
 def _setting_line(name: str, value: str) -> str:
@@ -229,11 +226,9 @@ def _choose_addresses(layout: DataDirOptions) -> tuple[str, str]:
         if layout.address is not None:
             reason = "--address cannot be used when --listen has port 0"
             raise UserFacingError("usage.arguments", reason, "Specify a fixed port in --listen.")
-        try:
+        problem = f"Cannot listen on {listen}"
+        with on_os_error(problem, "Use an address of this computer.", code="usage.arguments"):
             listen = with_port(listen, find_free_port(listen))
-        except OSError as error:
-            reason = f"Cannot listen on {listen}: {error.strerror}"
-            raise UserFacingError("usage.arguments", reason, "Use an address of this computer.") from None
     return layout.address or listen, listen
 
 

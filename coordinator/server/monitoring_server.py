@@ -40,7 +40,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import host_of
 from quorumseal.statements.size_limits import MAX_STATUS_BYTES
-from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.system.files import on_os_error, read_bytes, replace_file
 from quorumseal.system.services import SERVICE_FAILED
 
 _ADDRESS_FILE: Final = "health-address"
@@ -105,11 +105,9 @@ class MonitoringServer:
             def handle_error(self, *_: object) -> None:
                 _log.warning("A health or metrics request failed.", exc_info=True)
 
-        try:
+        problem = f"Cannot serve metrics on {listen}"
+        with on_os_error(problem, "Change the metrics setting.", code="usage.settings"):
             self._listener = Listener((host_of(listen), port_of(listen)), Page)
-        except OSError as error:
-            reason = f"Cannot serve metrics on {listen}: {error.strerror}"
-            raise UserFacingError("usage.settings", reason, "Change the metrics setting.") from None
         self.address = with_port(listen, self._listener.socket.getsockname()[1])
         threading.Thread(
             target=self._listener.serve_forever, args=(0.1,), name="monitor", daemon=True

@@ -13,6 +13,7 @@ from sqlalchemy import URL, Connection, Engine, create_engine, event
 from coordinator.storage.postgresql import closed_on_error
 from coordinator.storage.private_files import open_private_file
 from quorumseal.errors import UserFacingError
+from quorumseal.system.files import on_os_error
 
 BUSY_MILLISECONDS: Final = 10_000
 # Each row has a pragma's name, the value to set, and the value that SQLite must report afterward.
@@ -52,11 +53,8 @@ def lock_file(database: Path) -> int:
     SQLite's own locks.
     """
     real = database.resolve()
-    try:
+    with on_os_error(f"cannot write to {real.parent}", "Check the permissions of that directory."):
         descriptor = open_private_file(real.with_name(f"{real.name}.lock"))
-    except OSError as error:
-        reason = f"cannot write to {real.parent}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Check the permissions of that directory.") from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:

@@ -7,8 +7,8 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
+from quorumseal.system.files import on_os_error
 from quorumseal.terminal.untrusted_text import shell_quote
 
 SIDECAR_FILES: Final = frozenset(
@@ -40,11 +40,9 @@ def write_sidecars(parent: str, release: str, files: Collection[tuple[str, bytes
         directory = os.path.join(parent, f"{release}.{kind}")
         contents = {path.partition("/")[2]: data for path, data in files if path.startswith(f"{kind}/")}
         if contents or os.path.lexists(directory):
-            try:
+            problem = f"{shell_quote(directory)} cannot be written"
+            with on_os_error(problem, "Check the disk space and permissions."):
                 _replace_directory(directory, contents)
-            except OSError as error:
-                reason = f"{shell_quote(directory)} cannot be written: {error.strerror}"
-                raise UserFacingError("usage.file", reason, "Check the disk space and permissions.") from None
         written += [directory] if contents else []
     return written
 

@@ -159,3 +159,12 @@ def _copy_access(old: os.stat_result, path: str) -> None:
     if sys.platform != "win32" and hasattr(os, "geteuid") and os.geteuid() == 0:
         os.chown(path, old.st_uid, old.st_gid, follow_symlinks=False)
     os.chmod(path, stat.S_IMODE(old.st_mode))
+
+
+@contextmanager
+def on_os_error(problem: str, next_step: str, *, code: str = "usage.file") -> Iterator[None]:
+    """Convert an ``OSError`` in the block to a user-facing error that states ``problem`` and its cause."""
+    try:
+        yield
+    except OSError as error:
+        raise UserFacingError(code, f"{problem}: {error.strerror}", next_step) from None

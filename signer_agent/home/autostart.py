@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import on_os_error, replace_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 
@@ -106,11 +106,9 @@ def _quote_for_systemd(argument: str) -> str:
 
 
 def _write(file: Path, data: bytes) -> None:
-    try:
+    problem = f"Cannot create the directory {shell_quote(str(file.parent))}"
+    with on_os_error(problem, "Check the parent directory's permissions.", code="agent.login"):
         file.parent.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        reason = f"Cannot create the directory {shell_quote(str(file.parent))}: {error.strerror}"
-        raise UserFacingError("agent.login", reason, "Check the parent directory's permissions.") from None
     replace_file(str(file), data)
 
 

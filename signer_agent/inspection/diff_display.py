@@ -16,6 +16,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.platforms.programs import split_command
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.record.severity import Severity
+from quorumseal.system.files import on_os_error
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.inspection.child_process import run_worker
@@ -69,14 +70,10 @@ def show_diff(rendered: str, form: DiffFormat, stream: TextIO) -> object:
     if form is DiffFormat.SCREEN:
         _show_in_pager(rendered, stream)
         return None
-    try:
+    problem = "Cannot write the diff to a temporary file"
+    with on_os_error(problem, "Free up disk space, or set TMPDIR to another directory."):
         with NamedTemporaryFile(prefix="quorumseal-change-", suffix=".html", delete=False) as file:
             file.write(rendered.encode())
-    except OSError as error:
-        reason = f"Cannot write the diff to a temporary file: {error.strerror}"
-        raise UserFacingError(
-            "usage.file", reason, "Free up disk space, or set TMPDIR to another directory."
-        ) from None
     Screen(stream).say(Severity.FACT, f"Wrote the diff to {shell_quote(file.name)}, which only you can read.")
     if sys.stdout.isatty():
         webbrowser.open(Path(file.name).as_uri())

@@ -15,10 +15,10 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from quorumseal.errors import UserFacingError
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
+from quorumseal.system.files import on_os_error
 
 if sys.platform == "win32":
     from quorumseal.platforms.windows_sandbox import call_in_sandbox
@@ -47,11 +47,9 @@ def run_sandboxed(
     Raises:
         UserFacingError: If the process cannot be started or limited.
     """
-    try:
+    problem = "Cannot start a restricted process to read the files"
+    with on_os_error(problem, "Try again, or use another computer.", code="service.failed"):
         return call_in_sandbox(work, memory_bytes, cpu_seconds, until, reads, MAX_ANSWER_BYTES)
-    except OSError as error:
-        reason = f"Cannot start a restricted process to read the files: {error.strerror}"
-        raise UserFacingError("service.failed", reason, "Try again, or use another computer.") from None
 
 
 def list_sandbox_findings() -> list[Finding]:

@@ -29,7 +29,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.signatures import public_files
 from quorumseal.release_key.signing_protocol import TABLE
-from quorumseal.system.files import replace_file
+from quorumseal.system.files import on_os_error, replace_file
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.trust_context import read_trust_file
@@ -140,11 +140,9 @@ def _prepare(directory: Path, trust_file: str | None) -> str:
         reason = "No trust file was specified, so the release key cannot verify the organization's releases"
         raise UserFacingError("usage.arguments", reason, "Add --trust with a trust.json from a signer.")
     trust = read_trust_file(trust_file)
-    try:
+    problem = f"Cannot create the directory {shell_quote(str(directory))}"
+    with on_os_error(problem, "Specify another directory with --directory."):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    except OSError as error:
-        reason = f"Cannot create the directory {shell_quote(str(directory))}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Specify another directory with --directory.") from None
     create_host_state(directory, trust)
     return trust.organization
 

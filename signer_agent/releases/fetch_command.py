@@ -17,7 +17,7 @@ from quorumseal.rules.bundle_builder import bundle_name
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.image_file_split import images_in
 from quorumseal.statements.policy_settings import is_demo
-from quorumseal.system.files import check_usable_names, replace_file
+from quorumseal.system.files import check_usable_names, on_os_error, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import verdict_line
@@ -183,11 +183,9 @@ def _find_valid_release(context: CommandContext, release: ReleaseId) -> Ceremony
 
 
 def _make_directory(directory: str) -> None:
-    try:
+    problem = f"Cannot create the directory {shell_quote(directory)}"
+    with on_os_error(problem, "Specify a different directory with --to."):
         os.makedirs(directory or os.curdir, exist_ok=True)
-    except OSError as error:
-        reason = f"Cannot create the directory {shell_quote(directory)}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Specify a different directory with --to.") from None
 
 
 def _write(directory: str, files: Mapping[str, bytes]) -> list[str]:

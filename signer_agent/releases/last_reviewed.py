@@ -10,6 +10,7 @@ from pathlib import Path
 
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
+from quorumseal.system.files import on_os_error
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId
 
@@ -17,12 +18,10 @@ from signer_agent.releases.release_argument import ReleaseId
 def remember_reviewed(context: CommandContext, request: Request) -> None:
     """Record in the agent home directory that this request is the last one reviewed for its release."""
     file = _file_of(context, request)
-    try:
+    problem = "Cannot write to the agent home directory"
+    with on_os_error(problem, "Check its permissions and free disk space.", code="usage.home"):
         file.parent.mkdir(exist_ok=True)
         file.write_bytes(request.digest.encode())
-    except OSError as error:
-        reason = f"Cannot write to the agent home directory: {error.strerror}"
-        raise UserFacingError("usage.home", reason, "Check its permissions and free disk space.") from None
 
 
 def forget_reviewed(context: CommandContext, request: Request) -> None:

@@ -14,7 +14,7 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
 from quorumseal.statements.notes import Unreadable
-from quorumseal.system.files import open_regular_file
+from quorumseal.system.files import on_os_error, open_regular_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 
@@ -84,13 +84,11 @@ def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
     An unusual extension gets the suffix ``.bin``. Windows would show ``report.pdf.lnk`` as ``report.pdf``,
     and could send the user's NTLM credentials to the requester's server just to draw the file's icon.
     """
-    try:
+    problem = f"Cannot save the evidence in {shell_quote(directory)}"
+    with on_os_error(problem, "Specify a directory that does not exist yet."):
         os.mkdir(directory, mode=0o700)
         for number, (name, data) in enumerate(evidence.items(), start=1):
             plain_name = "".join(char if char.isalnum() or char in ".-" else "_" for char in name[-60:])
             plain_name += "" if _DATA_NAME.fullmatch(plain_name) else ".bin"
             with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
                 file.write(data)
-    except OSError as error:
-        reason = f"Cannot save the evidence in {shell_quote(directory)}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Specify a directory that does not exist yet.") from None
