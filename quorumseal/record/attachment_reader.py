@@ -11,19 +11,20 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Approval, Decision, Request
-from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, as_unverified_claim, read_findings
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import (
+    COLLEAGUE_WARNED,
+    Finding,
+    as_unverified_claim,
+    critical,
+    read_findings,
+)
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes, Report, Unreadable, decision_notes, request_notes
 
 MAX_TEXT_CHARS: Final = 4000
 _MAX_CACHED_BYTES: Final = 8 << 10
-MISSING_FINDINGS: Final = Finding(
-    code="findings-missing",
-    severity=Severity.CRITICAL,
-    message="The signed findings are missing or unreadable",
-)
+MISSING_FINDINGS: Final = critical("findings-missing", "The signed findings are missing or unreadable")
 REVIEWER_SPECIFIC_WARNINGS: Final = frozenset(
     {"files-missing", "baseline-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}
 )

@@ -51,6 +51,31 @@ class Finding(JsonObject):
         require(self.severity is not Severity.WAITING and self == _shorten(self), "format.malformed")
 
 
+def critical(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    """Return a critical finding, which is the most severe kind."""
+    return Finding(code=code, severity=Severity.CRITICAL, message=message, details=tuple(details))
+
+
+def warning(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    """Return a warning, which an approver must accept in order to approve."""
+    return Finding(code=code, severity=Severity.WARNING, message=message, details=tuple(details))
+
+
+def claim(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    """Return a finding that repeats someone's claim without verifying it."""
+    return Finding(code=code, severity=Severity.CLAIM, message=message, details=tuple(details))
+
+
+def fact(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    """Return an informational finding."""
+    return Finding(code=code, severity=Severity.FACT, message=message, details=tuple(details))
+
+
+def unchecked(code: str, message: str, details: Iterable[str] = ()) -> Finding:
+    """Return a finding about something that the review could not determine."""
+    return Finding(code=code, severity=Severity.UNKNOWN, message=message, details=tuple(details))
+
+
 class Findings(Document):
     """The attachment that lists the findings for one decision."""
 

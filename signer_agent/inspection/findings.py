@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Creates and merges findings, and passes them from a sandboxed process to its parent.
+"""Merges findings, and passes them from a sandboxed process to its parent.
 
 A finding starts with all of its details. Before findings are signed, ``merge_findings`` reduces them to one
 for each code. Other people read the signed text, so it must never say "you" or "this computer."
@@ -12,39 +12,15 @@ from unicodedata import normalize
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.record.finding_types import MAX_DETAILS, MAX_FINDING_CHARS, Finding
+from quorumseal.record.finding_types import MAX_DETAILS, MAX_FINDING_CHARS, Finding, unchecked
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 
-NOT_ASSESSED: Final = Finding(
-    code="not-judged",
-    severity=Severity.UNKNOWN,
-    message="Quorumseal does not assess whether the code is safe",
-)
+NOT_ASSESSED: Final = unchecked("not-judged", "Quorumseal does not assess whether the code is safe")
 """The best possible verdict. A release is never declared safe, because an attacker can keep adjusting it
 until it causes no findings."""
 _MAX_TEXT_CHARS: Final = 2_000
 _ROOM_FOR_COUNTS: Final = 60
-
-
-def critical(code: str, message: str, details: Iterable[str] = ()) -> Finding:
-    """Return a critical finding, which is the most severe kind."""
-    return Finding(code=code, severity=Severity.CRITICAL, message=message, details=tuple(details))
-
-
-def warning(code: str, message: str, details: Iterable[str] = ()) -> Finding:
-    """Return a warning, which an approver must accept in order to approve."""
-    return Finding(code=code, severity=Severity.WARNING, message=message, details=tuple(details))
-
-
-def claim(code: str, message: str, details: Iterable[str] = ()) -> Finding:
-    """Return a finding that repeats someone's claim without verifying it."""
-    return Finding(code=code, severity=Severity.CLAIM, message=message, details=tuple(details))
-
-
-def fact(code: str, message: str, details: Iterable[str] = ()) -> Finding:
-    """Return an informational finding."""
-    return Finding(code=code, severity=Severity.FACT, message=message, details=tuple(details))
 
 
 def label_finding(finding: Finding, where: str) -> Finding:

@@ -20,8 +20,7 @@ from quorumseal.oci.image_parser import Image
 from quorumseal.oci.reference import ImageReference, read_reference
 from quorumseal.oci.registry import Allowlist, Repository
 from quorumseal.proofs.strict_json.values import check_artifact_name
-from quorumseal.record.finding_types import MAX_DETAILS, Finding, arrange_findings
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import MAX_DETAILS, Finding, arrange_findings, fact
 from signer_agent.inspection.image_lookup import (
     MAX_DESCRIPTION_SECONDS,
     ImageDescription,
@@ -81,7 +80,7 @@ def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Findin
         for start in range(0, len(lines) or 1, MAX_DETAILS):
             summary = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
             details = tuple(lines[start : start + MAX_DETAILS])
-            yield Finding(code="image", severity=Severity.FACT, message=summary, details=details)
+            yield fact("image", summary, details)
 
 
 def main() -> None:

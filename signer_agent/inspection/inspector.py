@@ -13,10 +13,10 @@ import time
 
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.record.finding_types import Finding, arrange_findings
+from quorumseal.record.finding_types import Finding, arrange_findings, critical
 from signer_agent.inspection.contents.release_comparison import compare_release
 from signer_agent.inspection.evidence.evaluation import EvidenceEvaluation, evaluate_evidence
-from signer_agent.inspection.findings import critical, merge_findings
+from signer_agent.inspection.findings import merge_findings
 from signer_agent.inspection.inspector_runner import MAX_INSPECTION_SECONDS, InspectionInput, InspectionResult
 from signer_agent.inspection.sandbox import list_sandbox_findings
 

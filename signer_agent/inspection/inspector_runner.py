@@ -14,8 +14,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
 from quorumseal.proofs.strict_json.parser_and_writer import read_json
-from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding, critical
 from signer_agent.inspection.child_process import run_worker
 
 MAX_INSPECTION_SECONDS: Final = 120.0
@@ -106,7 +105,7 @@ class InspectionResult(JsonObject):
         This is the worst result that the inspector could have returned, so an attacker gains nothing by
         crafting a file that crashes or stalls the inspector.
         """
-        finding = Finding(code=INSPECTOR_FAILED, severity=Severity.CRITICAL, message=message)
+        finding = critical(INSPECTOR_FAILED, message)
         return cls(findings=(finding,), failed=INSPECTED_CHECKS)
 
 

@@ -16,8 +16,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
-from quorumseal.record.finding_types import Finding
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import Finding, unchecked, warning
 from quorumseal.system.files import on_os_error
 
 if sys.platform == "win32":
@@ -57,10 +56,10 @@ def list_sandbox_findings() -> list[Finding]:
     if sys.platform != "win32" and not SANDBOX_NOTICE and not can_set_up_sandbox():
         if not find_allowed_calls()[1]:
             message = "Files were read without a seccomp sandbox, which requires Linux on x86-64 or arm64"
-            return [Finding(code="no-sandbox", severity=Severity.UNKNOWN, message=message)]
+            return [unchecked("no-sandbox", message)]
         message = (
             "The sandbox could not be set up, so files were read without it. "
             "Allow seccomp filters, or review the release on another computer"
         )
-        return [Finding(code="no-sandbox", severity=Severity.WARNING, message=message)]
+        return [warning("no-sandbox", message)]
     return []

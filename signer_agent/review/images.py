@@ -10,8 +10,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
-from quorumseal.record.finding_types import Finding
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.statements.image_file_split import RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.inspection.image_lookup import ImageDescription, ImageQuery, describe
@@ -69,17 +68,13 @@ def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other
         address = image.requested.address
         if objection := image.objection:
             message = "The image in the registry does not match the request, or cannot be approved"
-            yield Finding(
-                code=other, severity=Severity.CRITICAL, message=message, details=(address, objection)
-            )
+            yield critical(other, message, (address, objection))
         elif error := image.described.failure:
             details = address, error.reason, error.next_step
-            yield Finding(
-                code=missing, severity=Severity.WARNING, message="An image was not checked", details=details
-            )
+            yield warning(missing, "An image was not checked", details)
         else:
             message = "The image matches the request, but comes from a registry that the requester chose"
-            yield Finding(code="in-registry", severity=Severity.UNKNOWN, message=message, details=(address,))
+            yield unchecked("in-registry", message, (address,))
             yield from image.described.findings
 
 

@@ -13,7 +13,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import progress_meter
@@ -138,18 +138,16 @@ def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Fin
             f"{count_text(len(others), 'file does not match its hash', 'files do not match their hashes')}"
         )
         message += " in the request"
-        yield Finding(
-            code=OTHER_BYTES, severity=Severity.CRITICAL, message=message, details=tuple(map(_source, others))
-        )
+        yield critical(OTHER_BYTES, message, map(_source, others))
     if missing := [subject for subject in _missing(request, files.hashed) if subject not in in_images]:
         message = f"{count_text(len(missing), 'file was', 'files were')} not found locally and not checked"
         details = (*filter(None, [files.not_downloaded]), *(subject.name for subject in missing))
-        yield Finding(code=FILES_MISSING, severity=Severity.WARNING, message=message, details=details)
+        yield warning(FILES_MISSING, message, details)
     if others or missing or not files.hashed:
         return
     if any(file.is_downloaded for file in files.hashed):
         message = "The downloaded files match the request, but were not compared with a local build"
-        yield Finding(code="downloaded", severity=Severity.UNKNOWN, message=message)
+        yield unchecked("downloaded", message)
     else:
         message = "The local copies of the files match the hashes in the request"
         yield Finding(code="same-bytes", severity=Severity.PROVED, message=message)

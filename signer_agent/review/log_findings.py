@@ -17,7 +17,15 @@ from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
-from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
+from quorumseal.record.finding_types import (
+    COLLEAGUE_WARNED,
+    Finding,
+    claim,
+    critical,
+    fact,
+    unchecked,
+    warning,
+)
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.statements.attachments import Attachment
@@ -53,15 +61,15 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
     """Yield all findings about a request that can be derived from the log."""
     if request.on_behalf_of is not None:
         message = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
-        yield Finding(code="by-machine", severity=Severity.CLAIM, message=message)
+        yield claim("by-machine", message)
     for ceremony in context.ceremonies:
         if ceremony.request.digest == request.digest:
             yield from _find_missing_texts(ceremony, context)
             yield from _find_rejections(ceremony)
     if name := context.unlogged_objector:
-        yield _critical(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
+        yield critical(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
     if request.waivers:
-        yield _warning("waiver", f"The request waives these checks: {names_text(sorted(request.waivers))}")
+        yield warning("waiver", f"The request waives these checks: {names_text(sorted(request.waivers))}")
     if not request.action.releases:
         yield from _find_affected_releases(request, context)
         return
@@ -75,11 +83,11 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
 def find_suspicious_version(version: str, last_versions: Sequence[str]) -> Iterator[Finding]:
     """Warn if a version looks like a released version, such as 1.O for 1.0, or is lower than the latest."""
     if twins := [other for other in last_versions if other != version and _fold(other) == _fold(version)]:
-        yield _warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
+        yield warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
     own, last = _numbers(version), _numbers(last_versions[0]) if last_versions else ()
     if own and own < last:
         message = f"Version {version} is lower than the last released version, {last_versions[0]}"
-        yield _warning("lower-version", message)
+        yield warning("lower-version", message)
 
 
 def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
@@ -87,7 +95,7 @@ def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
     folded = {name: normalize("NFKC", name).casefold().rstrip(". ") for name in names}
     uses = Counter(folded.values())
     if odd := [name for name in names if uses[folded[name]] > 1 or visible(name, limit=len(name)) != name]:
-        yield _warning("look-alike-name", f"{count_text(len(odd), 'file name')} could be misread", odd)
+        yield warning("look-alike-name", f"{count_text(len(odd), 'file name')} could be misread", odd)
 
 
 def _find_missing_texts(ceremony: CeremonyState, context: RequestContext) -> Iterator[Finding]:
@@ -95,14 +103,14 @@ def _find_missing_texts(ceremony: CeremonyState, context: RequestContext) -> Ite
     if isinstance(notes, Unreadable):  # The review has its own finding for this.
         return
     if notes.reason is not None and notes.reason not in context.attachments:
-        yield _critical("reason-missing", f"The reason from {ceremony.request.signer} was erased or withheld")
+        yield critical("reason-missing", f"The reason from {ceremony.request.signer} was erased or withheld")
     if missing := [evidence.name for evidence in notes.evidence if evidence.name not in context.evidence]:
-        yield _warning("evidence-missing", "Evidence listed in the request was erased or withheld", missing)
+        yield warning("evidence-missing", "Evidence listed in the request was erased or withheld", missing)
 
 
 def _find_rejections(ceremony: CeremonyState) -> Iterator[Finding]:
     if rejecting := ceremony.objectors:
-        yield _warning("rejected", f"{names_text(sorted(rejecting))} rejected this request")
+        yield warning("rejected", f"{names_text(sorted(rejecting))} rejected this request")
 
 
 def find_other_signers_warnings(
@@ -114,7 +122,7 @@ def find_other_signers_warnings(
     another signer lacked the previous release is no warning, because it says nothing about the request.
     """
     warnings = (finding for finding in own if finding.is_warning)
-    known = {(warning.code, level) for warning in warnings for level in (warning.severity, Severity.WARNING)}
+    known = {(found.code, level) for found in warnings for level in (found.severity, Severity.WARNING)}
     theirs = [
         (decision.decision.signer, finding)
         for decision in ceremony.decisions
@@ -124,7 +132,7 @@ def find_other_signers_warnings(
         and (finding.code, finding.severity) not in known
     ]
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
-        yield _critical(
+        yield critical(
             MISSING_FINDINGS.code, f"The findings of {names_text(unknown)} were erased or withheld"
         )
     if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
@@ -149,12 +157,12 @@ def _find_other_requests(request: Request, context: RequestContext) -> Iterator[
     differing = [ceremony for ceremony in others if set(ceremony.request.artifacts) != set(request.artifacts)]
     replaced = find_superseded(request)
     if any(ceremony.is_committed for ceremony in differing):
-        yield _warning("other-release", "This version was already released with different files")
+        yield warning("other-release", "This version was already released with different files")
     elif any(ceremony.ending is None and ceremony.request.digest != replaced for ceremony in differing):
-        yield _warning("other-request", "Another open request for this version has different files")
+        yield warning("other-request", "Another open request for this version has different files")
     elif differing:
         message = "An earlier request for this version had different files"
-        yield Finding(code="earlier-request", severity=Severity.FACT, message=message)
+        yield fact("earlier-request", message)
 
 
 def _find_earlier_rejections(
@@ -174,12 +182,10 @@ def _find_earlier_rejections(
             details = (normalize("NFC", " ".join(reason.split())),) if reason else ()
             message = f"{decision.signer} rejected an earlier request for this version"
             if shares_files or reason in (MISSING_TEXT, UNREADABLE_TEXT):
-                yield _warning("rejected-before", message, details)
+                yield warning("rejected-before", message, details)
             else:
                 message += ", which had different files. Check that the problem is fixed"
-                yield Finding(
-                    code="rejected-other-files", severity=Severity.UNKNOWN, message=message, details=details
-                )
+                yield unchecked("rejected-other-files", message, details)
 
 
 def _find_revocations(
@@ -191,7 +197,7 @@ def _find_revocations(
     lift makes usable again. See "What signers must check" in the specification.
     """
     if not request.lifts <= revocations.keys():
-        yield _critical(
+        yield critical(
             "lift-unknown", "The request lifts a revocation or hold that the local log does not have"
         )
     hashes = {subject.digest.sha256 for subject in request.artifacts}
@@ -201,13 +207,11 @@ def _find_revocations(
         shares_files = bool(revocation.artifacts & hashes)
         if commit in request.lifts:
             files = "contains some of the same files" if shares_files else "contains different files"
-            yield _warning("lift", f"The request lifts {stop}, and {files}")
+            yield warning("lift", f"The request lifts {stop}, and {files}")
         elif (shares_files or revocation.version == request.version) and revocation.is_active_at(at):
-            yield _critical(
-                "stopped", f"Verification of this release will fail, because {stop} applies to it"
-            )
+            yield critical("stopped", f"Verification of this release will fail, because {stop} applies to it")
         elif shares_files:
-            yield _warning("held-before", f"The request contains files that were affected by {stop}")
+            yield warning("held-before", f"The request contains files that were affected by {stop}")
 
 
 def _find_affected_releases(request: Request, context: RequestContext) -> Iterator[Finding]:
@@ -219,16 +223,16 @@ def _find_affected_releases(request: Request, context: RequestContext) -> Iterat
     committed = (ceremony.request for ceremony in context.ceremonies if ceremony.is_committed)
     released = [earlier for earlier in committed if earlier.action.releases]
     if not released and not context.is_in_unread_log:
-        yield _warning("never-released", f"{request.product} {request.version} was never released")
+        yield warning("never-released", f"{request.product} {request.version} was never released")
     own = {artifact.digest for release in released for artifact in release.artifacts}
     if unrelated := [subject.name for subject in request.artifacts if subject.digest not in own]:
         verb = "may never have been" if context.is_in_unread_log else "were never"
-        yield _critical(
+        yield critical(
             "other-files", f"The request also affects files that {verb} in this version", unrelated
         )
     if context.sharing_versions:
         versions = names_text(context.sharing_versions)
-        yield _warning("shared-files", f"The request also affects files in {request.product} {versions}")
+        yield warning("shared-files", f"The request also affects files in {request.product} {versions}")
 
 
 def _fold(version: str) -> str:
@@ -240,11 +244,3 @@ def _numbers(version: str) -> tuple[int, ...]:
     """Return a version's leading numbers without trailing zeros. Suffixes are ignored, as schemes differ."""
     found = re.match(r"[vV]?(\d+(?:\.\d+)*)", version)
     return tuple(map(int, re.sub(r"(\.0+)+\Z", "", found[1]).split("."))) if found else ()
-
-
-def _warning(code: str, message: str, details: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, severity=Severity.WARNING, message=message, details=tuple(details))
-
-
-def _critical(code: str, message: str, details: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, severity=Severity.CRITICAL, message=message, details=tuple(details))

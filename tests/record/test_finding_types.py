@@ -8,7 +8,18 @@ from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.record.finding_types import Finding, Findings, arrange_findings, read_findings, write_findings
+from quorumseal.record.finding_types import (
+    Finding,
+    Findings,
+    arrange_findings,
+    claim,
+    critical,
+    fact,
+    read_findings,
+    unchecked,
+    warning,
+    write_findings,
+)
 from quorumseal.record.severity import Severity
 from tests.harness.findings import BUILT, SCRIPT
 from tests.kernel.results import MALFORMED, answer
@@ -84,3 +95,16 @@ def test_findings_with_a_former_json_name_are_refused(name: str, former: str) ->
     written = write_findings([Finding(code="script", severity=Severity.CRITICAL, message="A script runs")])
     with pytest.raises(FormatError):
         read_findings(canonical_json(json.loads(written.decode().replace(name, former))))
+
+
+def test_each_finding_constructor_sets_its_own_severity() -> None:
+    severities = {
+        critical: Severity.CRITICAL,
+        warning: Severity.WARNING,
+        unchecked: Severity.UNKNOWN,
+        claim: Severity.CLAIM,
+        fact: Severity.FACT,
+    }
+    for create, severity in severities.items():
+        expected = Finding(code="code", severity=severity, message="Text", details=("detail",))
+        assert create("code", "Text", ["detail"]) == expected

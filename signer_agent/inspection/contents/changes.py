@@ -12,11 +12,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.record.finding_types import Finding
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import Finding, critical, fact, unchecked, warning
 from quorumseal.terminal.formatting import count_text, size_text
 from signer_agent.inspection.contents.source_files import SourceFiles, compare_with_source
-from signer_agent.inspection.findings import critical, fact, warning
 from signer_agent.inspection.formats.source_code import MAX_READABLE_LINE_BYTES, is_code
 from signer_agent.inspection.installers import debian, java, npm, python
 from signer_agent.inspection.installers.execution_hooks import (
@@ -369,7 +367,7 @@ def _find_saved_image(both: _Comparison) -> Iterator[Finding]:
     has_layer = any(re.fullmatch(r"([^/]+/)?layer\.tar", name) for name in both.new.files)
     if (is_flat_tar and has_index) or has_layer:
         text = "The archive may hold a container image, whose contents were not inspected"
-        yield Finding(code="saved-image", severity=Severity.UNKNOWN, message=text)
+        yield unchecked("saved-image", text)
 
 
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:
@@ -427,7 +425,7 @@ def _count(both: _Comparison) -> Iterator[Finding]:
     ]
     if opaque:
         text = "New or changed files that were not inspected"
-        yield Finding(code="not-looked-into", severity=Severity.UNKNOWN, message=text, details=tuple(opaque))
+        yield unchecked("not-looked-into", text, tuple(opaque))
 
 
 _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (

@@ -11,13 +11,12 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.record.finding_types import Finding
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import Finding, fact, unchecked, warning
 from quorumseal.statements.image_file_split import images_in
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
-from signer_agent.inspection.findings import NOT_ASSESSED, fact, label_finding, warning
+from signer_agent.inspection.findings import NOT_ASSESSED, label_finding
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.installers.npm import PUBLICATION
 from signer_agent.inspection.inventory import ArchiveFormat, Inventory
@@ -153,9 +152,7 @@ def _report_images(inputs: InspectionInput) -> Iterator[Finding]:
     images, baseline = _platforms_by_image(inputs.artifacts), inputs.baseline
     if images:
         text = "The contents of container images were not inspected"
-        yield Finding(
-            code="image-not-inspected", severity=Severity.UNKNOWN, message=text, details=tuple(images)
-        )
+        yield unchecked("image-not-inspected", text, tuple(images))
     if baseline is None:
         return
     earlier = _platforms_by_image(baseline.artifacts)

@@ -13,12 +13,12 @@ from io import BytesIO
 from math import ceil
 from typing import Final
 
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, critical
 from quorumseal.system.files import open_regular_file
 from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.contents.source_files import SourceFiles
-from signer_agent.inspection.findings import critical, read_answer, write_answer
+from signer_agent.inspection.findings import read_answer, write_answer
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
 from signer_agent.inspection.formats.file_collector import FileSelection
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory

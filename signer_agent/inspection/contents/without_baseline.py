@@ -12,9 +12,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, critical
 from quorumseal.record.severity import Severity
-from signer_agent.inspection.findings import critical
 from signer_agent.inspection.formats.source_code import STARTS_PROGRAMS
 
 _COMPARATIVE_WORDS: Final = re.compile(r"^(?:New or changed|New|Changed) |\bnow ")

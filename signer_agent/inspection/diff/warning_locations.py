@@ -11,9 +11,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, warning
 from signer_agent.inspection.diff.model import DiffLine
-from signer_agent.inspection.findings import warning
 from signer_agent.inspection.formats.installed_names import is_misleading
 from signer_agent.inspection.formats.source_code import find_abilities
 

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import PurePosixPath
 
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.release_comparison import match_artifacts, reassess
@@ -19,7 +20,6 @@ from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
 from signer_agent.inspection.diff.screen import render_diff
 from signer_agent.inspection.diff_display import MAX_DIFF_SECONDS, DiffParams
-from signer_agent.inspection.findings import warning
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 
 

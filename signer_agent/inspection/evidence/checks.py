@@ -16,8 +16,7 @@ from enum import StrEnum
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.record.finding_types import Finding
-from quorumseal.record.severity import Severity
+from quorumseal.record.finding_types import Finding, claim, unchecked, warning
 from signer_agent.inspection.evidence.report_model import (
     OTHER_DIGEST,
     EvidenceFile,
@@ -27,7 +26,6 @@ from signer_agent.inspection.evidence.report_model import (
     list_reports,
     list_unread,
 )
-from signer_agent.inspection.findings import claim, warning
 from signer_agent.inspection.inspector_runner import Baseline, InspectionInput
 
 MAX_SCAN_AGE: Final = timedelta(days=7)
@@ -241,9 +239,7 @@ def _describe_others(inputs: InspectionInput, evidence: Sequence[EvidenceFile]) 
             details = [f"{file.name}: {report.text}"]
             if report.topic is EvidenceKind.OTHER:
                 message = "Evidence in an unsupported format, which was not evaluated"
-                yield Finding(
-                    code="evidence", severity=Severity.UNKNOWN, message=message, details=(file.name,)
-                )
+                yield unchecked("evidence", message, (file.name,))
             elif report.topic is EvidenceKind.SUMMARY and not report.passed:
                 message = f"Another check did not pass, according to {inputs.requester}"
                 yield warning("report-failed", message, details)

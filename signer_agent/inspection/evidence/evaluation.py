@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, warning
 from quorumseal.record.severity import Severity
-from signer_agent.inspection.findings import read_answer, warning
+from signer_agent.inspection.findings import read_answer
 from signer_agent.inspection.inspector_runner import INSPECTED_CHECKS, InspectionInput, LocalFile
 from signer_agent.inspection.sandbox import run_sandboxed
 

@@ -22,14 +22,13 @@ from typing import TYPE_CHECKING, Final
 
 from quorumseal.errors import quoted
 from quorumseal.frozen import Frozen
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.inspection.evidence.attestations import describe_ref, list_attestations, read_attestation
 from signer_agent.inspection.evidence.checks import Artifacts
 from signer_agent.inspection.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from signer_agent.inspection.evidence.report_model import EvidenceKind
-from signer_agent.inspection.findings import critical, warning
 from signer_agent.inspection.inspector_runner import InspectionInput, JobSource
 
 if TYPE_CHECKING:
@@ -265,7 +264,7 @@ def evaluate_provenance(
     """
     if inputs.source is None:
         message = "Build provenance was not verified because the policy names no source for this product"
-        return Finding(code="provenance-unverified", severity=Severity.UNKNOWN, message=message)
+        return unchecked("provenance-unverified", message)
     digests = frozenset[str]().union(*artifacts.values())
     builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
     for data in signed:

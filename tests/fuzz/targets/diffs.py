@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterable
 from typing import Final
 
+from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.model import (
@@ -18,7 +19,6 @@ from signer_agent.inspection.diff.model import (
 from signer_agent.inspection.diff.packages import compare_texts
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff.warning_locations import WarningLocations
-from signer_agent.inspection.findings import warning
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
 
 _NEXT: Final = b"\n----\n"

@@ -9,12 +9,12 @@ from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.oci.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.record.finding_types import arrange_findings, read_findings, write_findings
+from quorumseal.record.finding_types import arrange_findings, claim, read_findings, warning, write_findings
 from quorumseal.record.severity import Severity
 from signer_agent.inspection import image_lookup, inspector_runner
 from signer_agent.inspection import image_lookup_worker as lookup_worker
 from signer_agent.inspection.evidence import evaluation
-from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
+from signer_agent.inspection.findings import merge_findings, write_answer
 from signer_agent.inspection.inspector_runner import INSPECTED_CHECKS
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.signer_agent.inspection.samples import sample

@@ -9,7 +9,7 @@ from subprocess import CompletedProcess
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal.record.finding_types import read_findings, write_findings
+from quorumseal.record.finding_types import claim, read_findings, warning, write_findings
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents import sandboxed_reader
 from signer_agent.inspection.contents.inventory_storage import write_inventory
@@ -18,7 +18,7 @@ from signer_agent.inspection.contents.source_files import (
     compare_with_source,
     read_source_files,
 )
-from signer_agent.inspection.findings import claim, merge_findings, warning, write_answer
+from signer_agent.inspection.findings import merge_findings, write_answer
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.inventories import FULL
