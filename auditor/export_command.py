@@ -174,11 +174,13 @@ def _check_position(position: int, size: int) -> None:
 
 def _write(audit: AuditContext, sample: SampleSpec | None, directory: str) -> AuditSummary:
     """Write the pack atomically, in a directory that only its owner can read."""
-    with on_os_error(f"Cannot write {shell_quote(directory)}", "Check the permissions and free disk space."):
-        with TemporaryDirectory(prefix=".quorumseal-", dir=Path(directory).absolute().parent) as drafts:
-            (draft := Path(drafts, "pack")).mkdir(mode=0o700)
-            summary = write_pack(audit, sample, draft)
-            draft.rename(directory)
+    with (
+        on_os_error(f"Cannot write {shell_quote(directory)}", "Check the permissions and free disk space."),
+        TemporaryDirectory(prefix=".quorumseal-", dir=Path(directory).absolute().parent) as drafts,
+    ):
+        (draft := Path(drafts, "pack")).mkdir(mode=0o700)
+        summary = write_pack(audit, sample, draft)
+        draft.rename(directory)
     return summary
 
 

@@ -71,9 +71,11 @@ def show_diff(rendered: str, form: DiffFormat, stream: TextIO) -> object:
         _show_in_pager(rendered, stream)
         return None
     problem = "Cannot write the diff to a temporary file"
-    with on_os_error(problem, "Free up disk space, or set TMPDIR to another directory."):
-        with NamedTemporaryFile(prefix="quorumseal-change-", suffix=".html", delete=False) as file:
-            file.write(rendered.encode())
+    with (
+        on_os_error(problem, "Free up disk space, or set TMPDIR to another directory."),
+        NamedTemporaryFile(prefix="quorumseal-change-", suffix=".html", delete=False) as file,
+    ):
+        file.write(rendered.encode())
     Screen(stream).say(Severity.FACT, f"Wrote the diff to {shell_quote(file.name)}, which only you can read.")
     if sys.stdout.isatty():
         webbrowser.open(Path(file.name).as_uri())
