@@ -19,7 +19,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import approved_request, release_name
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, find_backward
-from quorumseal.replay.policy_lookup import LoggedPolicy, has_old_index
+from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.rules.bundle_builder import witnessed_since
 
 MAX_PAGE_RELEASES: Final = 100
@@ -44,9 +44,8 @@ def scans_since(position: int, state: LogState, history: LogHistory) -> Iterator
         # A revocation applies to its version, and to the same files in every other version (V6).
         request = approved_request(history, commit)
         yield Scan(label=index_keys.released(request.product, request.version))
-        labels = [index_keys.released_file(request.product, file.digest.sha256) for file in request.artifacts]
-        for label in [index_keys.released(request.product)] if has_old_index(history) else labels:
-            yield Scan(label=label)
+        for file in request.artifacts:
+            yield Scan(label=index_keys.released_file(request.product, file.digest.sha256))
     if state.size - position > MAX_BACKLOG_ITEMS:
         yield Scan()  # A subscriber that is new or far behind would otherwise load years of releases at once.
     else:

@@ -116,24 +116,11 @@ def policies_changing(history: LogHistory, *subjects: str) -> list[LoggedPolicy]
     """Return the policies that add, drop, or move the keys of the given subjects, oldest first.
 
     A subject is a key ID, the digest of a second key, or an owner's name. Every other policy lists those keys
-    as its predecessor did, so the result shows all the ways in which they have ever been listed. If the
-    store has an old index, the result contains all policies, which show the same.
+    as its predecessor did, so the result shows all the ways in which they have ever been listed.
     """
-    if subjects and has_old_index(history):
-        return all_policies(history)
     found = (stored for subject in subjects for stored in history.find(index_keys.listing(subject)))
     entries = {stored.position: stored for stored in found}
     return [LoggedPolicy.of(entries[position]) for position in sorted(entries)]
-
-
-def has_old_index(history: LogHistory) -> bool:
-    """Return whether a store was begun by a version without the index keys ``listing`` and ``released_file``.
-
-    In such a store, a lookup would silently miss former keys and shared files, so callers must scan instead.
-    """
-    (first,) = history.find(index_keys.POLICIES, before=1)
-    founder = LoggedPolicy.of(first).root.signers[0].name
-    return not history.find(index_keys.listing(founder), before=1)
 
 
 def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:

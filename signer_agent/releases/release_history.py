@@ -16,7 +16,6 @@ from quorumseal.replay.ceremony_state import (
 )
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
-from quorumseal.replay.policy_lookup import has_old_index
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
@@ -77,8 +76,6 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
     """
     hashes, sharing = {subject.digest.sha256 for subject in request.artifacts}, {}
     labels = [index_keys.released_file(request.product, sha256) for sha256 in hashes]
-    if labels and has_old_index(agent.history):
-        labels = [index_keys.released(request.product)]
     for commit in _with_progress(commit for label in labels for commit in agent.history.find(label)):
         other = approved_request(agent.history, commit)
         shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Looking up a few keys through the index gives the same answers as reading every policy."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from random import Random
 from typing import Final
 
@@ -17,8 +17,7 @@ from quorumseal.policy.key_and_release_history import (
     reuses_second_key,
 )
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.replay.log_store import MemoryStore, StoredEntry
-from quorumseal.replay.policy_lookup import all_policies, has_old_index, policies_changing
+from quorumseal.replay.policy_lookup import all_policies, policies_changing
 from quorumseal.statements.policy_settings import AgentKey, agent_keys_of
 from tests.harness.documents import signer
 from tests.harness.in_memory_org import ROOT, InMemoryOrg, witnessed_log
@@ -108,20 +107,3 @@ def test_lookups_match_a_scan_while_keys_move_at_random(seed: int) -> None:
     org = InMemoryOrg()
     for _ in change_at_random(org, Random(seed)):
         assert_lookups_match_a_scan(org)
-    assert not has_old_index(org.store)
-
-
-def test_lookups_match_a_scan_in_a_store_that_an_earlier_version_began(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    add = MemoryStore.add
-
-    def add_without_listings(store: MemoryStore, logged: StoredEntry, labels: Iterable[str]) -> None:
-        is_upgraded = logged.position > STEPS
-        add(store, logged, [label for label in labels if is_upgraded or not label.startswith("listing ")])
-
-    monkeypatch.setattr(MemoryStore, "add", add_without_listings)
-    org = InMemoryOrg()
-    for _ in change_at_random(org, Random(0)):
-        assert_lookups_match_a_scan(org)
-    assert has_old_index(org.store)

@@ -18,7 +18,7 @@ from quorumseal.replay.earlier_releases import (
 )
 from quorumseal.replay.log_state import append_entry, start_log
 from quorumseal.replay.log_store import MemoryStore
-from quorumseal.replay.policy_lookup import has_old_index
+from quorumseal.replay.policy_lookup import policies_changing
 from quorumseal.rules.proposals import Proposal, build_signed_policy
 from tests.harness.documents import MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
@@ -78,7 +78,7 @@ def test_the_list_has_exactly_the_released_products_and_versions() -> None:
     assert not is_only_in_earlier_log(reader, "gadget")
     assert not is_only_in_earlier_log(reader, "gadget", "1.0")
     assert has_list(org)
-    assert not has_old_index(reader)
+    assert policies_changing(reader, "alice")
     assert find_unlisted_gap(org.store) is None
 
 

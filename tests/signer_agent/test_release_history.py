@@ -11,25 +11,13 @@ from tests.harness.agents import AgentFactory
 from tests.harness.documents import subject
 from tests.harness.keys import key
 
-with_either_index = pytest.mark.parametrize("is_old", [False, True], ids=["current index", "old index"])
-
-
-def sync_early(agent_factory: AgentFactory, is_old: bool) -> None:
-    """Let alice read the log so far, possibly as a version that did not index keys and files."""
-    database = agent_factory.synced("alice").replica.database
-    if is_old:
-        database.run("DELETE FROM labels WHERE label LIKE 'listing %' OR label LIKE 'file %'")
-
 
 @pytest.mark.slow
-@with_either_index
-def test_a_revocation_finds_every_version_that_shares_a_file(
-    agent_factory: AgentFactory, is_old: bool
-) -> None:
+def test_a_revocation_finds_every_version_that_shares_a_file(agent_factory: AgentFactory) -> None:
     org, shared = agent_factory.org, subject(content=b"shared")
     org.release("1", artifacts=(shared,))
     org.release("2")
-    sync_early(agent_factory, is_old)
+    agent_factory.synced("alice")
     for version in "34":
         org.release(version, artifacts=(shared,))
     found = find_shared_files(
@@ -39,10 +27,9 @@ def test_a_revocation_finds_every_version_that_shares_a_file(
 
 
 @pytest.mark.slow
-@with_either_index
 @pytest.mark.parametrize("starts_log", [False, True])
 def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods(
-    agent_factory: AgentFactory, is_old: bool, starts_log: bool
+    agent_factory: AgentFactory, starts_log: bool
 ) -> None:
     org = agent_factory.org
     signers, settings = org.state.policy.signers, org.settings
@@ -55,7 +42,7 @@ def test_a_stolen_key_that_was_dropped_and_listed_again_invalidates_both_periods
     org.release("2", by="alice dan")
     org.change("alice bob", None, **without_dan)
     org.release("3")
-    sync_early(agent_factory, is_old)
+    agent_factory.synced("alice")
     if starts_log:
         agent_factory.link.start_new_log()
     org.change(signers=signers, notes=settings.to_json())

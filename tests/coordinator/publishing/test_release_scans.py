@@ -2,7 +2,7 @@
 """Tests that subscribers check only the releases that may have changed, in pages, and that none is missed."""
 
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, cast
 
 import pytest
@@ -59,17 +59,9 @@ def start_new_log(org: InMemoryOrg, inherited: tuple[Outcome, ...]) -> None:
 
 
 @pytest.mark.parametrize("action", ["revoke", "hold"])
-@pytest.mark.parametrize(("is_old_index", "expected"), [(False, "24"), (True, "25431")])
 def test_a_revocation_reads_only_its_version_and_the_releases_that_share_its_files(
-    monkeypatch: pytest.MonkeyPatch, action: str, is_old_index: bool, expected: str
+    monkeypatch: pytest.MonkeyPatch, action: str
 ) -> None:
-    add = MemoryStore.add
-
-    def add_with_old_index(store: MemoryStore, logged: StoredEntry, labels: Iterable[str]) -> None:
-        add(store, logged, [label for label in labels if not label.startswith(("listing ", "file "))])
-
-    if is_old_index:
-        monkeypatch.setattr(MemoryStore, "add", add_with_old_index)
     org, reads = InMemoryOrg(), list[object]()
     for version in "12345":
         org.release(version, **{"artifacts": (SHARED,)} if version in "24" else dict[str, Any]())
@@ -81,8 +73,8 @@ def test_a_revocation_reads_only_its_version_and_the_releases_that_share_its_fil
         return approved_request(store, commit)
 
     monkeypatch.setattr(release_scans, "approved_request", counting)
-    assert affected(org, position) == expected
-    assert len(reads) == 1 + len(expected)
+    assert affected(org, position) == "24"
+    assert len(reads) == 3
 
 
 @pytest.mark.parametrize(("last_good", "expected"), [(0, "4321"), (2, "43"), (4, "")])
