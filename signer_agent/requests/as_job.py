@@ -12,7 +12,6 @@ from typing import Final
 
 from quorumseal.errors import CoordinatorError, FormatError, UserFacingError
 from quorumseal.interop.oidc_token import MAX_FETCH_SECONDS, JobRequestParams
-from quorumseal.kernel.documents import Subject
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.proofs.strict_json.values import digest_of
@@ -21,27 +20,22 @@ from quorumseal.rpc.grpc_client import start_for_job
 from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
 from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
 from quorumseal.terminal.screen import Screen, print_json
+from signer_agent.requests.release_request import ReleaseRequestOptions, collect_artifacts, select_uploads
+from signer_agent.review.evidence import gather_evidence
+from signer_agent.review.local_artifacts import check_approvable
 
 _MAX_TOKEN_BYTES: Final = 7000
 """The token is sent in a gRPC header, and gRPC rejects headers of 8 KiB or more."""
 
 
-def request_as_job(
-    release: tuple[str, str],
-    artifacts: tuple[Subject, ...],
-    evidence: Mapping[str, bytes],
-    *,
-    uploads: Mapping[bytes, str],
-    download: str | None,
-    ticket: str | None,
-    address: str | None,
-    as_json: bool,
-) -> None:
+def request_as_job(release: tuple[str, str], options: ReleaseRequestOptions, address: str | None) -> None:
     """Send a CI job's release request to the coordinator at ``address``.
 
-    ``uploads`` maps the hashes of the files to upload to their paths.
     If ``address`` is None, only print the audience (the ``aud`` claim) that the job's token must have.
     """
+    files, artifacts = collect_artifacts(options)
+    check_approvable(files, None)
+    evidence, uploads = gather_evidence(options.evidence), select_uploads(options, files)
     product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
     params = JobRequestParams(
@@ -49,17 +43,19 @@ def request_as_job(
         version=version,
         artifacts=artifacts,
         evidence=digests,
-        download=download,
-        ticket=ticket,
+        download=options.download,
+        ticket=options.ticket,
     )
     if address is not None:
         listed = [canonical_json(subject.to_json()) for subject in artifacts]
-        message = RequestReleaseForJobRequest(artifacts=listed, evidence=evidence, ticket=ticket or "")
-        if download is not None:
-            message.download_url = download
+        message = RequestReleaseForJobRequest(
+            artifacts=listed, evidence=evidence, ticket=options.ticket or ""
+        )
+        if options.download is not None:
+            message.download_url = options.download
         _send(address, params, message, uploads)
     screen = Screen(sys.stdout)
-    if as_json:
+    if options.json:
         print_json({"done": True, "audience": params.audience})
     elif address is None:
         sys.stdout.write(f"{params.audience}\n")

@@ -27,7 +27,6 @@ from signer_agent.releases.release_history import approved_releases
 from signer_agent.releases.suggestions import suggest_release
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.requests.submission import NewRequestOptions, submit_request
-from signer_agent.review.approval import ApprovalOptions
 from signer_agent.review.evidence import assign_file_names, gather_evidence
 from signer_agent.review.local_artifacts import (
     ArtifactSources,
@@ -103,9 +102,7 @@ def request_release(
             on_behalf_of=person,
             uploads=uploads,
         )
-        return submit_request(
-            context, params, files, ApprovalOptions.of(options), directory, no_approve=options.no_approve
-        )
+        return submit_request(context, params, files, options, directory)
 
 
 def _find_approved_ticket(context: CommandContext, release: ReleaseId) -> str | None:

@@ -21,20 +21,13 @@ from signer_agent.requests.release_request import (
     add_content_options,
     add_no_upload_option,
     add_release_options,
-    collect_artifacts,
     request_release,
-    select_uploads,
 )
 from signer_agent.requests.submission import (
     add_no_approve_option,
     add_request_options,
     add_signing_options,
     add_ticket_option,
-)
-from signer_agent.review.approval import ApprovalOptions
-from signer_agent.review.evidence import gather_evidence
-from signer_agent.review.local_artifacts import (
-    check_approvable,
 )
 from signer_agent.review.review import private_directory
 
@@ -116,9 +109,7 @@ def _request_reapproval(options: Options) -> int:
     from signer_agent.requests.reapproval import request_again
 
     with open_context(options) as context, private_directory() as directory:
-        return request_again(
-            context, options.deadline, ApprovalOptions.of(options), directory, no_approve=options.no_approve
-        )
+        return request_again(context, options, directory)
 
 
 # Requesting as a CI job
@@ -148,18 +139,7 @@ def _request_as_job(options: Options) -> int:
         reason = "A CI job needs a release and files, and can add only --evidence, --ticket, --download, "
         reason += "or --no-upload"
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
-    files, artifacts = collect_artifacts(options)
-    check_approvable(files, None)
     from signer_agent.requests.as_job import request_as_job  # Only a CI job needs the OIDC code.
 
-    request_as_job(
-        options.release,
-        artifacts,
-        gather_evidence(options.evidence),
-        uploads=select_uploads(options, files),
-        download=options.download,
-        ticket=options.ticket,
-        address=None if options.print_audience else options.as_job,
-        as_json=options.json,
-    )
+    request_as_job(options.release, options, None if options.print_audience else options.as_job)
     return ExitCode.DONE

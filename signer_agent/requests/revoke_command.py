@@ -13,7 +13,6 @@ from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, a
 from signer_agent.releases.release_history import approved_releases, find_shared_files
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
-from signer_agent.review.approval import ApprovalOptions
 from signer_agent.review.local_artifacts import LocalArtifacts
 from signer_agent.review.review import private_directory
 
@@ -53,10 +52,7 @@ def request_stop(options: Options, action: Action) -> int:
             ticket=options.ticket,
             supersede=options.supersede,
         )
-        consent = ApprovalOptions.of(options)
-        return submit_request(
-            context, params, LocalArtifacts(), consent, directory, no_approve=options.no_approve
-        )
+        return submit_request(context, params, LocalArtifacts(), options, directory)
 
 
 def _choose_artifacts(

@@ -28,7 +28,6 @@ from quorumseal.statements.notes import check_ticket, request_notes, require_rea
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.record_screen import draw_findings
-from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
 from signer_agent.agent import Agent
@@ -111,10 +110,8 @@ def submit_request(
     context: CommandContext,
     params: RequestParams,
     files: LocalArtifacts,
-    options: ApprovalOptions,
+    options: NewRequestOptions,
     directory: str,
-    *,
-    no_approve: bool,
 ) -> int:
     """Review, confirm, sign, and send a request, and return the command's exit code.
 
@@ -130,15 +127,13 @@ def submit_request(
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
         agent.resend(earlier)
-    approves = (
-        not no_approve and can_approve_own_request(agent, request) and not approved_roles(agent, request)
-    )
+    may_approve = not options.no_approve and can_approve_own_request(agent, request)
+    approves = may_approve and not approved_roles(agent, request)
     if earlier is not None and not approves:
         return _finish(context, params, request, f"You have already requested {subject}.")
 
     review = review_request(agent, request, files, params.evidence, directory)
-    ratify_by = _find_ratification_deadline(context, params)
-    draw_request(context.screen, request, params.reason, agent.state, review.findings, ratify_by=ratify_by)
+    _draw_request(context, params, request, review.findings)
     check_approvable(files, None)
     if params.uploads:
         context.screen.line()
@@ -148,15 +143,16 @@ def submit_request(
         confirm(yes=options.yes)
         return _finish(context, params, send_request(agent, draft), f"You requested {subject}.")
 
-    approval = confirm_checks(context, draft_approval(agent, request, options), review, options)
+    choices = ApprovalOptions.of(options)
+    approval = confirm_checks(context, draft_approval(agent, request, choices), review, choices)
     noun, roles = _NOUNS.get(request.action, request.action), describe_approval([approval])
     question = f"Request this {noun} and approve it{roles}?" if roles else f"Request and approve this {noun}?"
     question = f"Approve this {noun}{roles}?" if earlier else question
     # --reason describes the release and was written before the requester saw any warnings. It justifies the
     # warnings only if the requester also used --yes or --accept-warnings.
-    justification = options.reason if options.yes or options.accepted_warnings else None
-    accepted = options.accepted_warnings | _IMPLICITLY_ACCEPTED
-    consent_options = replace(options, accepted_warnings=accepted, reason=justification)
+    justification = options.reason if options.yes or choices.accepted_warnings else None
+    accepted = choices.accepted_warnings | _IMPLICITLY_ACCEPTED
+    consent_options = replace(choices, accepted_warnings=accepted, reason=justification)
     comment = obtain_consent(context, question, review, consent_options)
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)
@@ -188,22 +184,18 @@ def send_request(agent: Agent, draft: RequestDraft) -> Request:
     return request
 
 
-def draw_request(
-    screen: Screen,
-    request: Request,
-    reason: str | None,
-    state: LogState,
-    findings: Sequence[Finding],
-    *,
-    ratify_by: datetime | None = None,
+def _draw_request(
+    context: CommandContext, params: RequestParams, request: Request, findings: Sequence[Finding]
 ) -> None:
     """Draw a request's files, required approvals, deadline, and reason, followed by the local findings."""
+    screen, state = context.screen, context.agent.state
+    ratify_by = _find_ratification_deadline(context, params)
     rule = state.policy.find_rule(request.action, request.product)
     assert rule is not None  # noqa: S101 - the caller has checked that the policy allows this request
     screen.say(Severity.WAITING, _heading(request, rule))
     screen.facts(facts := [*_facts(request, rule, state, ratify_by)])
-    if reason is not None:
-        screen.quote(reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
+    if params.reason is not None:
+        screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
     if findings:
         screen.line()
         screen.line("Findings on this computer")
