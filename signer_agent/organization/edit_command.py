@@ -164,7 +164,7 @@ def run(options: Options) -> int:
             if copies:
                 config = replace(config, settings=replace(config.settings, shipped=next(iter(copies))))
                 edit_options = replace(edit_options, shipped_copies=copies)
-            _propose(agent, config, edit_options, yes=options.yes, as_json=options.json)
+            _propose(agent, config, edit_options, as_json=options.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
@@ -199,17 +199,13 @@ def draft_checked(
     return proposal
 
 
-def propose_policy(
-    options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool
-) -> None:
+def propose_policy(options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions) -> None:
     """Propose and sign a policy change for another command, such as a change that lists a new release key."""
     with open_agent(options) as agent:
-        _propose(agent, config, edit_options, yes=yes, as_json=options.json)
+        _propose(agent, config, edit_options, as_json=options.json)
 
 
-def _propose(
-    agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, yes: bool, as_json: bool
-) -> None:
+def _propose(agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, as_json: bool) -> None:
     context = proposals.read_policy_context(agent)
     state, proposal = context.state, draft_checked(agent, config, options, context)
     if not options.renew and not compare_policies(
@@ -221,9 +217,7 @@ def _propose(
         )
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
-    proposals.show_and_sign(
-        agent, proposal, context, since=options.since, yes=yes, as_json=as_json, copies=options.shipped_copies
-    )
+    proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
 
 def _propose_new_log(agent: Agent, options: Options) -> None:
@@ -232,7 +226,8 @@ def _propose_new_log(agent: Agent, options: Options) -> None:
     origin = f"{context.state.root.organization}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
     proposal = draft_new_log(context, retired, origin=origin, at=at)
     check_change(proposal, context, at=at)
-    proposals.show_and_sign(agent, proposal, context, since=None, yes=options.yes, as_json=options.json)
+    edit_options = PolicyEditOptions(is_unattended=options.yes)
+    proposals.show_and_sign(agent, proposal, context, edit_options, as_json=options.json)
 
 
 def _edit(agent: Agent, config: PolicyConfig) -> str:

@@ -135,7 +135,7 @@ def _has_signed_new_log(agent: Agent, options: Options) -> bool:
     if options.yes:  # A code is no substitute for a name, because the operator's invitation can contain one.
         check_may_sign_unnamed(agent, new_logs[0], read_policy_context(agent))
     return sign_pending_proposal(
-        agent, name_of(new_logs[0]), PolicyEditOptions(), yes=options.yes, as_json=options.json
+        agent, name_of(new_logs[0]), PolicyEditOptions(is_unattended=options.yes), as_json=options.json
     )
 
 

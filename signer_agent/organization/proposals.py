@@ -25,7 +25,7 @@ from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.key_kinds import warn_of_classical_signatures
 from quorumseal.policy.policy_config import offline_keys_of
-from quorumseal.policy.policy_edits import assumed_theft_time
+from quorumseal.policy.policy_edits import PolicyEditOptions, assumed_theft_time
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_review import (
     ProposalReview,
@@ -164,20 +164,13 @@ def _check_offline_keys_present(agent: Agent, proposal: Proposal | None) -> None
 
 
 def show_and_sign(
-    agent: Agent,
-    proposal: Proposal,
-    context: PolicyContext,
-    *,
-    since: datetime | None,
-    yes: bool,
-    as_json: bool,
-    copies: Mapping[str, str] = MappingProxyType({}),
+    agent: Agent, proposal: Proposal, context: PolicyContext, options: PolicyEditOptions, *, as_json: bool
 ) -> None:
     """Display a proposal, ask for confirmation, sign it, and send it to the coordinator.
 
-    The caller must already have checked the proposal. ``since`` is the time of the theft, if it was given.
-    ``copies`` has the paths of the user's own copies of the old or new ``shipped.txt``, by their digests.
+    The caller must already have checked the proposal.
     """
+    since, copies = options.since, options.shipped_copies
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
     is_assumed = bool(revoked and revoked - context.offline) and not (
@@ -213,7 +206,7 @@ def show_and_sign(
     if not sources:
         reason = "You cannot sign this proposal, because this agent has no administrator's key"
         raise UserFacingError("proposal.not_allowed", reason, "Ask the policy administrators to sign it.")
-    if yes and (owners := owners_of_unseen_blocks(proposal.policy, context)):
+    if options.is_unattended and (owners := owners_of_unseen_blocks(proposal.policy, context)):
         raise UserFacingError(
             "proposal.needs_review",
             f"Nothing was signed, because --yes cannot confirm the blocks of {all_of(sorted(owners))},"
@@ -222,7 +215,7 @@ def show_and_sign(
             cause="unseen_blocks",
             command=agent.home.command(f"policy sign {name_of(proposal)}"),
         )
-    if yes and review.unproven:
+    if options.is_unattended and review.unproven:
         raise UserFacingError(
             "proposal.needs_review",
             "Nothing was signed, because --yes cannot invalidate releases merely because there is no"
@@ -231,7 +224,7 @@ def show_and_sign(
             " these releases anyway, run this command again in a terminal without --yes.",
             cause="unproven",
         )
-    confirm(yes=yes)
+    confirm(yes=options.is_unattended)
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)

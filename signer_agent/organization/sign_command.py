@@ -66,15 +66,13 @@ def run(options: Options) -> int:
         shipped_copies=copies,
     )
     with open_agent(options) as agent:
-        if not sign_pending_proposal(
-            agent, options.proposal, edit_options, yes=options.yes, as_json=options.json
-        ):
+        if not sign_pending_proposal(agent, options.proposal, edit_options, as_json=options.json):
             _report_nothing(agent, as_json=options.json)
     return ExitCode.DONE
 
 
 def sign_pending_proposal(
-    agent: Agent, named: str | None, options: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent, named: str | None, options: PolicyEditOptions, *, as_json: bool
 ) -> bool:
     """Sign the ``named`` proposal, or else a pending proposal, or else a draft of the pending key changes.
 
@@ -98,7 +96,7 @@ def sign_pending_proposal(
         sound = [proposal for proposal in proposed if _can_offer(proposal, context, options)]
         if sound:
             proposal = _choose(agent, sound, context)
-            if yes:
+            if options.is_unattended:
                 check_may_sign_unnamed(agent, proposal, context)
         else:
             enrollments = proposals.open_enrollments(pending, state)
@@ -116,15 +114,7 @@ def sign_pending_proposal(
     if name in review.signed_by and name not in awaited_signers(proposal, state):
         proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
     else:
-        proposals.show_and_sign(
-            agent,
-            proposal,
-            context,
-            since=options.since,
-            yes=yes,
-            as_json=as_json,
-            copies=options.shipped_copies,
-        )
+        proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
     return True
 
 

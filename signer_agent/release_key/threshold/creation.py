@@ -95,7 +95,7 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
             making=DkgAttestation(dealings=record.digest, confirmations=record.confirmations),
         )
         edit_options = PolicyEditOptions(holders=holders, is_unattended=options.yes)
-        propose_policy(options, replace(config, release_keys=listed), edit_options, yes=options.yes)
+        propose_policy(options, replace(config, release_keys=listed), edit_options)
 
 
 def check_holder_options(
