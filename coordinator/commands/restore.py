@@ -209,8 +209,8 @@ def find_status_files(settings: CoordinatorSettings, files: Sequence[Path]) -> l
 
 def compare_with_published(
     settings: CoordinatorSettings, files: Sequence[Path], *, forget_earlier: bool
-) -> UserFacingError | None:
-    """Return an error if a status file contains a policy or an outcome that is missing from the database.
+) -> None:
+    """Raise an error if a status file contains a policy or an outcome that is missing from the database.
 
     Such a file is stored in the database, which stops all coordinators from writing. Every later comparison
     checks the stored file again, and deletes it once the entries have been recovered. With
@@ -221,7 +221,9 @@ def compare_with_published(
     failure = unverifiable = None
     with closing(Storage(settings.database, settings.organization)) as storage, storage.writing() as writer:
         if (head := load_head(writer)) is None:
-            return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
+            if contents:
+                raise _incomplete(_DESCRIPTION, "the organization's policy")
+            return
         compared = [(f"{_DESCRIPTION} {shell_quote(str(file))}", data) for file, data in contents.items()]
         for name, data in writer.kv_items(MISSING_STATUS_KIND).items():
             writer.kv_put(MISSING_STATUS_KIND, name, None)
@@ -240,7 +242,8 @@ def compare_with_published(
             withdraw_drafted(writer)
         elif unverifiable is not None:
             raise unverifiable
-    return failure
+    if failure is not None:  # This waits until the transaction has stored the file.
+        raise failure
 
 
 def _read_status_file(file: Path) -> bytes:

@@ -133,17 +133,11 @@ def run(options: Options) -> int:
         if has_settings:
             settings = _choose_settings(directory, layout, organization)
             if options.new_log:
-                begun = _begin_in_place(settings, files, no_status=options.no_status)
-                _report_new_log(*begun, files, as_json=options.json)
+                _begin_in_place(settings, files, options)
             else:
-                _continue_log(
-                    settings, files, options.without, no_status=options.no_status, as_json=options.json
-                )
+                _continue_log(settings, files, options)
         elif options.new_log:
-            begun = _begin_in_new_directory(
-                directory, organization, layout, files, no_status=options.no_status
-            )
-            _report_new_log(*begun, files, as_json=options.json)
+            _begin_in_new_directory(directory, organization, layout, files, options)
         else:
             named = " ".join(map(shell_quote, _with_status_file(files)))
             raise UserFacingError(
@@ -214,9 +208,7 @@ def _restore_in_place(
     return restored
 
 
-def _begin_in_place(
-    settings: CoordinatorSettings, files: Sequence[Path], *, no_status: bool
-) -> tuple[CoordinatorSettings, RestoreResult]:
+def _begin_in_place(settings: CoordinatorSettings, files: Sequence[Path], options: Options) -> None:
     """Restore the files and propose a new log, in an existing data directory.
 
     The high-water mark is kept, so it still protects the old log until the administrators accept that log
@@ -226,14 +218,13 @@ def _begin_in_place(
     restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
     with _explaining(restored, "no new log was proposed"):
-        if error := compare_with_published(settings, files, forget_earlier=no_status):
-            raise error
+        compare_with_published(settings, files, forget_earlier=options.no_status)
     # Keep the old key if it still exists, because the administrators may prefer to wait for the lost entries.
     existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
     change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
     settings = read_settings(settings.directory)
     _propose_new_log(settings, restored)
-    return settings, restored
+    _report_new_log(settings, restored, files, as_json=options.json)
 
 
 def _begin_in_new_directory(
@@ -241,22 +232,20 @@ def _begin_in_new_directory(
     organization: str,
     layout: DataDirOptions,
     files: Sequence[Path],
-    *,
-    no_status: bool,
-) -> tuple[CoordinatorSettings, RestoreResult]:
+    options: Options,
+) -> None:
     with making_directory(directory, organization, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
         restored = restore(settings, _backups_and_copies(files), has_key=False)
         restored.require_state()
         try:
-            if loss := compare_with_published(settings, files, forget_earlier=no_status):
-                raise loss
+            compare_with_published(settings, files, forget_earlier=options.no_status)
         except UserFacingError as error:
             error.lead = "No new log was proposed"
             raise
         _propose_new_log(settings, restored)
-    return settings, restored
+    _report_new_log(settings, restored, files, as_json=options.json)
 
 
 def _propose_new_log(settings: CoordinatorSettings, restored: RestoreResult) -> None:
@@ -278,27 +267,19 @@ def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
         raise
 
 
-def _continue_log(
-    settings: CoordinatorSettings,
-    files: Sequence[Path],
-    without: Sequence[str],
-    *,
-    no_status: bool,
-    as_json: bool,
-) -> None:
+def _continue_log(settings: CoordinatorSettings, files: Sequence[Path], options: Options) -> None:
     restored = _restore_in_place(settings, files)
     with (
         _explaining(restored, "the coordinator cannot continue"),
         closing(Storage(settings.database, settings.organization)) as storage,
     ):
-        if error := compare_with_published(settings, files, forget_earlier=no_status):
-            raise error
+        compare_with_published(settings, files, forget_earlier=options.no_status)
         check_database(settings, storage)
-        if without:
-            continue_without(storage, without)
+        if options.without:
+            continue_without(storage, options.without)
         with storage.reading() as transaction:
             awaited = list_awaited(transaction, restored.head)
-    if as_json:
+    if options.json:
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
     screen, directory = Screen(sys.stdout), settings.directory
@@ -306,8 +287,9 @@ def _continue_log(
     screen.say(Severity.FACT, f"The database {database} now has {_entries_text(restored)}.")
     for text in _former_text(restored):
         screen.add(text)
-    if without:
-        screen.say(Severity.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
+    if options.without:
+        absent = names_text(options.without)
+        screen.say(Severity.WARNING, f"The coordinator no longer waits for {absent}. {_RISK}")
         _warn_if_not_compared(screen, files)
     if awaited:
         _draw_wait(screen, directory, awaited)
