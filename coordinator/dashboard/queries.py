@@ -11,16 +11,13 @@ from typing import Final, TypeAlias
 from coordinator.services.context import ServiceContext
 from quorumseal.errors import require
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.documents import read_payload
-from quorumseal.kernel.entries import read_body
-from quorumseal.kernel.statements import Request
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import ceremonies_of, newest_releases
+from quorumseal.replay.ceremony_state import ceremonies_of, newest_releases, request_in
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
+from quorumseal.statements.policy_settings import products_of
 
 NOT_FOUND: Final = "dashboard.not_found"
 MAX_RELEASES: Final = 300
@@ -72,6 +69,7 @@ class LogSnapshot:
         self, context: ServiceContext, state: LogState, history: LogHistory, *, at: datetime
     ) -> None:
         self._context, self.state, self.history, self.at = context, state, history, at
+        self._products = sorted(products_of(state.policy))
 
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""
@@ -84,13 +82,13 @@ class LogSnapshot:
         """Yield the releases that may be waiting for a decision, a witness, a report, or ``publish``."""
         emergencies = (
             stored.entry.ceremony or ""
-            for product in self._products()
+            for product in self._products
             for stored in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
             if self.at - stored.entry.at < _BREAK_GLASS_LOOKBACK
         )
         deliverable = (
             stored.entry.ceremony or ""
-            for product in self._products()
+            for product in self._products
             if published_targets(self.state.settings, product)
             for stored in self.history.find(index_keys.released(product), newest=_MAX_DELIVERABLE)
             if self.at - stored.entry.at < MAX_REQUEST_AGE
@@ -123,7 +121,7 @@ class LogSnapshot:
         if len(words) == 2 and self.history.find(index_keys.requests(words[0], words[1]), newest=1):
             yield from self.records([(words[0], words[1])])
             return
-        product = next((word for word in words if word in self._products()), None)
+        product = next((word for word in words if word in self._products), None)
         newest = newest_releases(self.history, MAX_RELEASES, product=product) if words else []
         for record in self.records((product, version) for _, product, version in newest):
             people = (event.signer or "" for event in record.timeline)
@@ -132,12 +130,8 @@ class LogSnapshot:
             if all(word.lower() in searchable for word in words):
                 yield record
 
-    def _products(self) -> list[str]:
-        return sorted({product for rule in self.state.policy.rules for product in rule.products})
-
     def _name_of(self, request: str) -> _Name:
-        first = self.history.find(index_keys.statement(request), newest=1)[0]
-        requested = read_payload(read_body(first.entry, Envelope).payload, Request)
+        requested = request_in(self.history.find(index_keys.statement(request), newest=1)[0])
         return requested.product, requested.version
 
     def _within(self, label: str, month: Month) -> list[StoredEntry]:

@@ -235,7 +235,11 @@ def find_ceremonies(history: LogHistory, label: str, *, newest: int | None = Non
 
 def approved_request(history: LogHistory, commit: StoredEntry) -> Request:
     """Return the request that a commit entry approves. Its signature was verified when it was stored."""
-    stored = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
+    return request_in(history.find(index_keys.statement(commit.entry.ceremony or ""))[0])
+
+
+def request_in(stored: StoredEntry) -> Request:
+    """Return the request in the first entry of a ceremony."""
     return read_payload(read_body(stored.entry, Envelope).payload, Request)
 
 
@@ -247,8 +251,5 @@ def newest_releases(
     The position is that of the version's first request, whether or not the request was approved.
     """
     found = reversed(history.find(index_keys.releases(product), newest=most, before=before))
-    requests = (
-        (stored.position, read_payload(read_body(stored.entry, Envelope).payload, Request))
-        for stored in found
-    )
+    requests = ((stored.position, request_in(stored)) for stored in found)
     return [(position, request.product, request.version) for position, request in requests]
