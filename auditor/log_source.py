@@ -11,8 +11,8 @@ from pathlib import Path
 from auditor.log_verification.context import (
     AuditContext,
     Period,
-    PeriodOptions,
-    add_period_options,
+    read_end,
+    read_start,
 )
 from auditor.log_verification.coordinator_violations import Violation
 from auditor.log_verification.replay import Replay
@@ -36,11 +36,13 @@ from signer_agent.agent import Agent
 from signer_agent.startup import open_agent
 
 
-class SourceOptions(AgentOptions, PeriodOptions):
+class SourceOptions(AgentOptions):
     """The options that ``add_source_options`` adds."""
 
     copy: str | None
     trust: str | None
+    since: datetime | None
+    until: datetime | None
 
 
 class LogSource(Frozen):
@@ -86,7 +88,9 @@ def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
     else:
         parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
     parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
-    add_period_options(parser)
+    about = "month, day, or time to include, such as 2027-01 or 2027-01-31 (UTC)"
+    parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
+    parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
     add_agent_options(parser)
 
 

@@ -6,7 +6,7 @@ built on demand, for inclusion proofs and split-view proofs.
 """
 
 import re
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentTypeError
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -63,20 +63,6 @@ class Period(JsonObject):
         """
         has_begun = self.until is None or start < self.until
         return has_begun and (self.since is None or end is None or self.since < end)
-
-
-class PeriodOptions:
-    """The options that ``add_period_options`` adds."""
-
-    since: datetime | None
-    until: datetime | None
-
-
-def add_period_options(parser: ArgumentParser) -> None:
-    """Add the ``--since`` and ``--until`` options to a command."""
-    about = "month, day, or time to include, such as 2027-01 or 2027-01-31 (UTC)"
-    parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
-    parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
 
 
 def read_start(text: str) -> datetime:

@@ -78,9 +78,7 @@ def page_routes(context: ServiceContext, settings: DashboardSettings, threads: R
     def make(handler: Callable[[PageHandlers], Response], params: dict[str, str]) -> Response:
         with context.log() as (state, history):
             return handler(
-                PageHandlers(
-                    context, settings, LogSnapshot(context, state, history, at=context.now()), params
-                )
+                PageHandlers(settings, LogSnapshot(context, state, history, at=context.now()), params)
             )
 
     async def show(handler: Callable[[PageHandlers], Response], request: Request) -> Response:

@@ -10,7 +10,6 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 
 from coordinator.dashboard.queries import MAX_RELEASES, NOT_FOUND, LogSnapshot, Month
 from coordinator.dashboard.settings import DashboardSettings
-from coordinator.services.context import ServiceContext
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
@@ -41,14 +40,8 @@ _CSV_STATES: Final = {
 class PageHandlers:
     """The handlers for one HTTP request. ``params`` contains its untrusted path and query parameters."""
 
-    def __init__(
-        self,
-        context: ServiceContext,
-        settings: DashboardSettings,
-        snapshot: LogSnapshot,
-        params: Mapping[str, str],
-    ) -> None:
-        self._context, self._settings, self._snapshot, self._params = context, settings, snapshot, params
+    def __init__(self, settings: DashboardSettings, snapshot: LogSnapshot, params: Mapping[str, str]) -> None:
+        self._settings, self._snapshot, self._params = settings, snapshot, params
 
     def size(self) -> Response:
         """Return the number of entries in the log, which open pages poll to detect changes."""
@@ -98,7 +91,7 @@ class PageHandlers:
         """Return a release's published bundle as a download."""
         record = self._record()
         require(bool(record.witnesses), NOT_FOUND)
-        published = self._context.published(record.main_request)
+        published = self._snapshot.context.published(record.main_request)
         return _download(published.bundle_name, published.bundle)
 
     def people(self) -> Response:

@@ -68,14 +68,14 @@ class LogSnapshot:
     def __init__(
         self, context: ServiceContext, state: LogState, history: LogHistory, *, at: datetime
     ) -> None:
-        self._context, self.state, self.history, self.at = context, state, history, at
+        self.context, self.state, self.history, self.at = context, state, history, at
         self._products = sorted(products_of(state.policy))
 
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""
         for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
             if ceremonies := ceremonies_of(self.history, product, version):
-                attachments = self._context.attachments(digests_to_read(ceremonies))
+                attachments = self.context.attachments(digests_to_read(ceremonies))
                 yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
 
     def waiting(self) -> Iterator[ReleaseRecord]:

@@ -146,12 +146,9 @@ def _writing(path: str) -> Iterator[None]:
     """Refuse to overwrite a special file, and convert an ``OSError`` to a user-facing error."""
     if os.path.exists(path) and not os.path.isfile(path):
         raise not_regular_file_error(path)
-    try:
+    next_step = "Check that the file's directory exists and that you have permission to write there."
+    with on_os_error(f"{shell_quote(path)} cannot be written", next_step):
         yield
-    except OSError as error:
-        reason = f"{shell_quote(path)} cannot be written: {error.strerror}"
-        next_step = "Check that the file's directory exists and that you have permission to write there."
-        raise UserFacingError("usage.file", reason, next_step) from None
 
 
 def _copy_access(old: os.stat_result, path: str) -> None:

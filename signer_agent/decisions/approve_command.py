@@ -74,7 +74,6 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    approval_options = ApprovalOptions.of(options)
     arguments = [*filter(None, [options.release]), *options.files]
     if options.reapprove and options.request is not None:
         reason = "--reapprove cannot be combined with --request, because it applies to all affected requests"
@@ -83,38 +82,34 @@ def run(options: Options) -> int:
     sources = ArtifactSources(paths=tuple(arguments), download=options.download, may_ask=not options.yes)
     with open_context(options) as context, private_directory() as directory:
         if release is not None:
-            return _approve(context, release, options.request, sources, approval_options, directory)
+            return _approve(context, release, sources, options, directory)
         from signer_agent.requests.reapproval import approve_again
 
-        return approve_again(context, sources, approval_options, directory)
+        return approve_again(context, sources, ApprovalOptions.of(options), directory)
 
 
 def _approve(
-    context: CommandContext,
-    release: ReleaseId,
-    prefix: str | None,
-    sources: ArtifactSources,
-    options: ApprovalOptions,
-    directory: str,
+    context: CommandContext, release: ReleaseId, sources: ArtifactSources, options: Options, directory: str
 ) -> int:
-    agent, ceremony = context.agent, context.choose(release, prefix)
+    choices = ApprovalOptions.of(options)
+    agent, ceremony = context.agent, context.choose(release, options.request)
     request, subject = ceremony.request, describe_request(ceremony.request)
     approved = approved_roles(agent, request)
-    if approved and options.roles <= approved and (ceremony.ending is None or ceremony.is_committed):
+    if approved and choices.roles <= approved and (ceremony.ending is None or ceremony.is_committed):
         return context.finish(release, f"You have already approved {subject}.")
     context.check_open(ceremony)
-    draft = draft_approval(agent, request, options)
+    draft = draft_approval(agent, request, choices)
     check_may_approve(agent, draft, request)
-    if options.yes and prefix is None:
+    if options.yes and options.request is None:
         check_is_last_reviewed(context, request)
 
     review = review_ceremony(agent, ceremony, sources, directory)
     draw_review(context.screen, context.record(release), context.viewer, request.digest, review.findings)
     remember_reviewed(context, request)
-    which = "" if prefix is None else f" {request_option(request)}"
+    which = "" if options.request is None else f" {request_option(request)}"
     check_approvable(review.files, context.command(f"reject {release.argument}{which} --reason TEXT"))
-    draft = confirm_checks(context, draft, review, options)
-    comment = obtain_consent(context, f"Approve {subject}{describe_approval([draft])}?", review, options)
+    draft = confirm_checks(context, draft, review, choices)
+    comment = obtain_consent(context, f"Approve {subject}{describe_approval([draft])}?", review, choices)
 
     sign_approval(agent, draft, review, comment)
     forget_reviewed(context, request)

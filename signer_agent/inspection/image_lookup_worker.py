@@ -49,16 +49,14 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
             reference = read_reference(query.address)
             name = reference.full_path if paths[reference.repository] > 1 else reference.repository
             seconds = min(max(end - time.monotonic(), 0), _MAX_SECONDS_PER_IMAGE)
-            allowlist = None if query.fetch is None else Allowlist(prefixes=query.fetch)
-            yield _describe(reference, allowlist, query.name or name, query.before, seconds)
+            yield _describe(query, reference, query.name or name, seconds)
         except ImageError as error:
             failure = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
             yield ImageDescription(failure=failure)
 
 
-def _describe(
-    reference: ImageReference, allowlist: Allowlist | None, name: str, before: str | None, seconds: float
-) -> ImageDescription:
+def _describe(query: ImageQuery, reference: ImageReference, name: str, seconds: float) -> ImageDescription:
+    allowlist = None if query.fetch is None else Allowlist(prefixes=query.fetch)
     repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
     image = inspect_image(repository, reference.tag_or_digest)
     artifacts = requested_image(reference, image, name).subjects
@@ -67,9 +65,9 @@ def _describe(
             check_artifact_name(subject.name).encode()
     except (FormatError, UnicodeError):
         raise ImageError("image.malformed", "the image has a platform with an invalid name") from None
-    if before and before != image.digest:
+    if query.before and query.before != image.digest:
         with suppress(ImageError):  # If the old image was deleted, the new image is described in full.
-            earlier = inspect_image(repository, before)
+            earlier = inspect_image(repository, query.before)
     return ImageDescription(artifacts=artifacts, findings=arrange_findings(_findings(name, image, earlier)))
 
 

@@ -155,10 +155,6 @@ def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
 _READERS: Final = {"npm": _read_npm, "pypi": _read_pypi, "git": _read_git}
 
 
-def _next_links(response: HttpResponse) -> list[str]:
-    return re.findall(r'<([^<>]+)>; *rel="?next', response.headers.get("link", ""))[:1]
-
-
 class _MonitoredRepository(Repository):
     """A repository client that lists tags, and obeys ``Retry-After``."""
 
@@ -173,7 +169,7 @@ class _MonitoredRepository(Repository):
         while pages and len(tags) <= MAX_ITEMS:
             response = self._check_status(self._call("GET", pages.pop(), max_bytes=16 << 20), 200)
             tags += json.loads(response.body)["tags"] or ()
-            pages += _next_links(response)
+            pages += re.findall(r'<([^<>]+)>; *rel="?next', response.headers.get("link", ""))[:1]
         return tags
 
     def read_tag(self, tag: str) -> Item | Exception:
