@@ -21,7 +21,8 @@ from coordinator.server.bootstrap import origin_of
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import LabelCache, Transaction
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import MAX_WITNESSES, Policy

@@ -45,7 +45,7 @@ from coordinator.commands.new_data_dir import DataDirOptions, making_directory
 from coordinator.log.head import load_head
 from coordinator.server.settings import DataDirectory, read_settings
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Batch
+from coordinator.writer.batch import Batch
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.strict_json.values import digest_of, truncate_to_milliseconds

@@ -19,7 +19,8 @@ from coordinator.api.service_calls import AdmittedJob, JobAdmission
 from coordinator.membership.members import Caller
 from coordinator.membership.membership import Membership
 from coordinator.process.limits import CPU_SHARE_FOR_TRANSFERS, CpuBudget, Limits
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
 from quorumseal.rpc.auth_tokens import AUTH_HEADER, VERSION_HEADER, AuthToken

@@ -28,7 +28,8 @@ from coordinator.membership.enrollments import check_usable
 from coordinator.membership.membership import Membership, run_maintenance, take_enrollment
 from coordinator.process.limits import MIB, Limits
 from coordinator.storage.storage import Transaction
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import fields
 from quorumseal.kernel.entries import read_body

@@ -26,8 +26,8 @@ from coordinator.membership.store import (
 from coordinator.process.logging_setup import log_fields
 from coordinator.process.threads import Worker
 from coordinator.storage.storage import Transaction
-from coordinator.writer.batch import LogKeys
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch, LogKeys
+from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.quorum import count_seats

@@ -9,9 +9,8 @@ from typing import Final
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
-from quorumseal.record.request_summary import NamedDigest as NamedDigest
+from quorumseal.record.request_summary import NamedDigest, SharedFinding, record_requests
 from quorumseal.record.request_summary import RequestRecord as RequestRecord
-from quorumseal.record.request_summary import SharedFinding, record_requests
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import TimelineEvent, events_of
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason

@@ -31,15 +31,15 @@ from quorumseal.terminal.delivery_text import delivery_summary, describe_deliver
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.summary_line import Viewer as Viewer
 from quorumseal.terminal.summary_line import (
+    Viewer,
     awaited_text,
     next_commands,
     ratification_text,
     request_line,
+    verdict_line,
     verdict_phrase,
 )
-from quorumseal.terminal.summary_line import verdict_line as verdict_line
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 

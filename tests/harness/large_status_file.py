@@ -8,7 +8,8 @@ from pathlib import Path
 from coordinator.process.clock import LogClock
 from coordinator.server.settings import DataDirectory, read_settings
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Outcome, heads_of

@@ -4,8 +4,8 @@
 from collections.abc import Callable
 from io import StringIO
 
-from quorumseal.terminal.record_screen import Viewer
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.summary_line import Viewer
 
 CAROL = Viewer(name="carol")
 

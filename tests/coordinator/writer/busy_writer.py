@@ -10,7 +10,8 @@ from pathlib import Path
 
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.in_memory_org import ROLES, first_proposal

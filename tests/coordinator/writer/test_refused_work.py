@@ -11,7 +11,8 @@ import pytest
 from coordinator.process.clock import LogClock
 from coordinator.storage.errors import CannotWriteError
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import sign
 from tests.harness.in_memory_org import witnessed_log

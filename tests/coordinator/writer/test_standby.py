@@ -18,7 +18,8 @@ from coordinator.log.head import load_head
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 

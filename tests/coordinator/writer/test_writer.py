@@ -9,7 +9,7 @@ from datetime import timedelta
 
 import pytest
 
-from coordinator.writer.writer import Batch
+from coordinator.writer.batch import Batch
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
 from quorumseal.statements.attachments import Attachment

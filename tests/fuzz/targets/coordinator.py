@@ -43,7 +43,8 @@ from coordinator.services.oidc_admission import OidcAdmission
 from coordinator.services.passkey_links import link_token
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Batch, Writer
+from coordinator.writer.batch import Batch
+from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.interop.oidc_token import JobRequestParams
