@@ -23,6 +23,7 @@ from quorumseal.oci.registry import Repository
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpResponse, fetch
 from signer_agent.inspection import image_lookup_worker as lookup_worker
+from signer_agent.inspection.image_lookup import ImageQuery
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 from tests.harness.documents import START
 from tests.harness.oidc_issuer import FakeOidcIssuer, encode, rsa_key
@@ -134,9 +135,8 @@ def read_image(data: bytes) -> None:
         )
 
     with patch.object(Repository, "_send", send):
-        found = lookup_worker._describe(
-            read_reference("a.example/widget"), None, "widget", digests[-2:][0].decode(), 60
-        )
+        query = ImageQuery(address="a.example/widget", before=digests[-2:][0].decode())
+        found = lookup_worker._describe(query, read_reference(query.address), "widget", 60)
     json.dumps(found.to_json(), ensure_ascii=False).encode()
     for subject in found.artifacts:
         check_honest(f"sha256:{subject.digest.sha256.hex()}" in documents, subject)
