@@ -18,7 +18,7 @@ from tests.docs.guide import DOCS
 
 PROJECT = DOCS.parent
 PACKAGES = ("quorumseal", "auditor", "signer_agent")
-FINDING_HELPERS = {"critical", "warning", "claim", "fact", "describe", "_critical", "_warning"}
+FINDING_HELPERS = {"critical", "warning", "claim", "fact", "unchecked", "describe"}
 SEVERITY = re.compile(r"Critical|Warning|Unknown|Verified|Claim|Information|That of")
 
 

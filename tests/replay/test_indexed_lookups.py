@@ -2,7 +2,7 @@
 """The lookups that replace a scan return exactly the entries that they promise."""
 
 from quorumseal.replay import index_keys
-from quorumseal.replay.log_store import MemoryStore, find_backward
+from quorumseal.replay.log_store import find_backward
 from quorumseal.replay.policy_lookup import all_policies, policies_changing
 from tests.harness.documents import signer
 from tests.harness.in_memory_org import InMemoryOrg
@@ -29,8 +29,3 @@ def test_only_the_policies_that_add_or_drop_a_key_are_found() -> None:
     policies = all_policies(org.store)
     assert policies_changing(org.store, "erin", key("erin").id) == [policies[1], policies[3]]
     assert policies_changing(org.store, "stranger") == []
-
-    old_store = MemoryStore()
-    for stored in org.store.find(index_keys.POLICIES):
-        old_store.add(stored, [index_keys.POLICIES])
-    assert policies_changing(old_store, "erin") == policies

@@ -39,8 +39,8 @@ import quorumseal
 from datetime import datetime
 from quorumseal.cli import main
 
-for module in ("images", "platform_signed", "timestamps"):
-    importlib.import_module(f"quorumseal.verification.{module}")
+for module in ("verification.images", "verification.platform_signed", "interop.rfc3161"):
+    importlib.import_module(f"quorumseal.{module}")
 verified = quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat(at))
 codes = [main.main([*line.split(), "--trust", "trust.json", "--at", at]) for line in lines]
 print(verified.version, *map(int, codes))

@@ -111,7 +111,10 @@ class _Rounds(ThresholdHarness):
             if name != "dan":
                 self.kept(name).save_key(_MADE)
             host: Any = SimpleNamespace(
-                name=name, agent_key=agent_key(name), directory=self._directory / name, log=self.log
+                name=name,
+                agent_key=agent_key(name),
+                directory=self._directory / name,
+                synced_log=lambda: (self.org.state, self.org.store),
             )
             self._enter(name, KeyShareHolder(host, lambda: self.org.now), None)
 
