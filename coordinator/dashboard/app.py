@@ -166,7 +166,7 @@ class SecurityMiddleware:
             await send(message)
 
         response: ASGIApp = self._app
-        if _context(Headers(scope=scope).get("host", "")) not in self._hosts:
+        if _host(Headers(scope=scope).get("host", "")) not in self._hosts:
             advice = "Unknown host name. Ask the operator for the dashboard's URL.\n"
             response = PlainTextResponse(advice, 421)
         elif ".." in scope["path"].split("/"):  # A proxy may have authorized only the normalized path.
@@ -179,7 +179,7 @@ class SecurityMiddleware:
         await response(scope, receive, send_with_headers)
 
 
-def _context(header: str) -> str:
+def _host(header: str) -> str:
     """Return the name in a Host header, without its port."""
     name, colon, port = header.rpartition(":")
     return (name if colon and port.isdecimal() else header).strip("[]").lower()

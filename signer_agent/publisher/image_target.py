@@ -48,7 +48,7 @@ from quorumseal.terminal.error_screen import draw_error
 from quorumseal.verification.bundle_discovery import SUFFIX
 from quorumseal.verification.images import BUNDLE_TYPE
 
-MAX_SEND_SECONDS: Final = 1500.0
+MAX_DELIVERY_SECONDS: Final = 1500.0
 """The time budget for registry requests, which ends before the publisher would kill the command."""
 REFUSED: Final = 65
 """The exit code that tells the publisher that nothing changed, and that a retry cannot help."""
@@ -231,7 +231,9 @@ def main(arguments: list[str]) -> int:
     def connect(address: str, push: bool) -> Repository:
         advice = "If you trust that server, add --allow {url} to the target's commands in agent.toml."
         allowlist = Allowlist(prefixes=(IMAGE_SCHEME + address, *options.allow), advice=advice)
-        return Repository(read_reference(address), allowlist=allowlist, push=push, seconds=MAX_SEND_SECONDS)
+        return Repository(
+            read_reference(address), allowlist=allowlist, push=push, seconds=MAX_DELIVERY_SECONDS
+        )
 
     try:
         (withdraw if options.withdraw else deliver)(connect, options.repository)
