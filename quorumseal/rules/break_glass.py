@@ -12,10 +12,10 @@ quorum is easier to abuse, so each stage of an emergency has a limit:
 3. *Veto window.* When the quorum is complete, the coordinator waits until ``find_end_of_veto_window`` before
    it commits the release. One rejection by someone with a veto role ends the request.
 4. *Use.* The release gets an ordinary bundle, which a verifier accepts only if its user has allowed
-   break-glass releases, and only until it expires. ``has_expired`` predicts that result for screens.
-   A release key never signs it.
+   break-glass releases, and only until it expires. ``has_expired`` predicts that result, for screens and
+   for the publisher. A release key never signs a break-glass release.
 5. *Ratification.* To keep the release valid, the regular quorum approves a regular request for the same
-   version and files (``find_ratification_time``).
+   version and files. That is an ordinary request, and ``find_ratification_time`` finds it for the audit.
 6. *Report.* Someone must sign an incident report (``reports_due``).
    ``quorumseal.replay.extensions_and_reports`` checks who may do so. The audit lists every break-glass
    release as an exception, even if it was ratified and reported.

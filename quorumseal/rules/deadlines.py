@@ -9,7 +9,7 @@ verifiers enforce it too. A hostile coordinator can therefore ignore a deadline,
 1. When a request arrives, ``check_request_in_time`` requires a deadline that is in the future and no later
    than the expiry.
 2. ``check_approval_in_time`` accepts approvals until the deadline. ``check_not_expired`` accepts rejections
-   until the expiry, because a break-glass veto window can still be open after the deadline.
+   for as long as the request is open, because a break-glass veto window can extend past the deadline.
 3. Before the deadline, the requester can sign an extension. Every reader of the log must arrive at the same
    deadline, so ``quorumseal.replay.extensions_and_reports`` checks extensions, and
    ``CeremonyState.deadline`` includes them.

@@ -33,7 +33,7 @@ def test_changing_or_removing_the_status_url_is_marked(new: str | None) -> None:
     assert f"to {new or 'none'} (previously {URL})" in change_text(change)
 
 
-def test_the_machine_signer_of_a_job_can_request_only_releases() -> None:
+def test_the_suggested_policy_lets_a_ci_job_request_releases_but_no_other_action() -> None:
     _, policy = first_policy(FakeOidcIssuer().settings("alice"))
     (machine,) = (signer for signer in policy.signers if signer.machine)
     assert [rule.action for rule in policy.rules if machine.roles & rule.requesters] == [Action.RELEASE]

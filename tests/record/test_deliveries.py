@@ -34,7 +34,7 @@ def test_the_people_in_the_quorum_are_asked_to_publish_until_one_of_them_does() 
     assert org.record().next_steps == ()
 
 
-def test_the_timeline_has_go_aheads_and_results_but_not_the_start_of_each_attempt() -> None:
+def test_the_timeline_has_publish_commands_and_results_but_not_the_start_of_each_attempt() -> None:
     org = org_with_findings(**with_targets())
     request = org.release()
     before = len(org.record().timeline)

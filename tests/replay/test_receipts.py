@@ -32,7 +32,7 @@ def test_only_the_publisher_of_a_target_can_sign_its_receipts(by: str) -> None:
     assert status(org, request) == "pending due"
 
 
-def test_receipts_and_go_aheads_need_an_approved_release_with_a_publisher() -> None:
+def test_receipts_and_publish_commands_need_an_approved_release_with_a_publisher() -> None:
     org = publishing_org()
     released, other_product = org.release(), org.release(product="gadget")
     for request in org.submit_request(version="2.0"), org.release(action="hold"):
@@ -58,7 +58,7 @@ def test_the_limit_on_receipts_leaves_room_for_a_withdrawal(monkeypatch: pytest.
     assert report(org, request, "started", "deployer", "site") == OK
 
 
-def test_one_person_cannot_use_up_the_go_aheads_of_another() -> None:
+def test_one_person_who_reaches_the_limit_of_publish_commands_does_not_block_another() -> None:
     org = publishing_org()
     request = org.release()
     answers = [publish(org, request) for _ in range(MAX_GO_AHEADS_PER_SIGNER + 1)]
@@ -66,7 +66,7 @@ def test_one_person_cannot_use_up_the_go_aheads_of_another() -> None:
     assert publish(org, request, "carol") == OK
 
 
-def test_a_release_with_a_publisher_cannot_have_a_timeout_over_30_days() -> None:
+def test_a_request_for_a_product_with_a_publisher_cannot_have_a_timeout_over_30_days() -> None:
     org = publishing_org()
     late: dict[str, Any] = {
         "expires": org.now + 90 * DAY,

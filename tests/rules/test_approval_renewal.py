@@ -245,7 +245,7 @@ def test_an_interrupted_hold_or_break_glass_request_cannot_be_resumed(
     ],
     ids=["blocked key", "replaced key", "later cancellation", "deadline"],
 )
-def test_a_request_is_no_longer_resumable_after_events_such_as_a_block_of_its_requester(
+def test_an_interrupted_request_cannot_be_resumed_after_a_key_change_a_cancellation_or_its_deadline(
     event: Callable[[InMemoryOrg], object],
 ) -> None:
     org = InMemoryOrg()

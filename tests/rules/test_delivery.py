@@ -73,7 +73,7 @@ def test_every_reason_has_a_state_and_an_explanation() -> None:
     assert list(REASONS) == list(DeliveryReason)
 
 
-def test_an_approval_or_a_go_ahead_allows_delivery_for_two_hours() -> None:
+def test_an_approval_or_a_publish_command_allows_delivery_for_two_hours() -> None:
     org = publishing_org()
     request = org.release()
     for _ in range(2):
@@ -131,7 +131,7 @@ def test_a_rejection_does_not_extend_the_window() -> None:
     assert status(org, request) == WINDOW_CLOSED
 
 
-def test_a_go_ahead_from_a_person_outside_the_quorum_has_no_effect() -> None:
+def test_a_publish_command_from_a_person_outside_the_quorum_has_no_effect() -> None:
     org = publishing_org()
     request = org.release()
     org.wait(5 * DAY)
@@ -141,7 +141,7 @@ def test_a_go_ahead_from_a_person_outside_the_quorum_has_no_effect() -> None:
     assert status(org, request) == WINDOW_CLOSED
 
 
-def test_a_go_ahead_under_an_earlier_policy_has_no_effect() -> None:
+def test_a_publish_command_under_an_earlier_policy_has_no_effect() -> None:
     org = publishing_org()
     request, earlier = org.release(), org.state.policy.digest
     assert publish(org, request) == OK
@@ -151,7 +151,7 @@ def test_a_go_ahead_under_an_earlier_policy_has_no_effect() -> None:
     assert status(org, request) == "needs-publish policy-changed"
 
 
-def test_a_go_ahead_has_no_effect_after_30_days() -> None:
+def test_a_publish_command_has_no_effect_after_30_days() -> None:
     org = publishing_org()
     request = org.release()
     org.wait(30 * DAY - MINUTE)
@@ -177,7 +177,7 @@ def test_a_blocked_key_in_the_quorum_stops_delivery() -> None:
     assert status(org, request) == "paused blocked-key"
 
 
-def test_blocking_a_key_cancels_its_go_ahead_but_a_spare_key_can_give_another() -> None:
+def test_blocking_a_key_cancels_its_publish_command_but_a_spare_key_can_give_another() -> None:
     org = publishing_org(manual=True)
     request = org.release()
     publish(org, request, "dan")
@@ -380,7 +380,7 @@ def test_neither_publish_nor_a_new_log_repeats_a_delivery() -> None:
     assert status(org, request) == "delivered"
 
 
-def test_a_replayed_go_ahead_allows_no_further_attempt() -> None:
+def test_a_replayed_publish_command_allows_no_further_attempt() -> None:
     org = publishing_org()
     request = org.release()
     publish(org, request)

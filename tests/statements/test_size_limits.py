@@ -104,7 +104,7 @@ def test_the_smallest_revocations_cannot_exceed_the_limit_on_commas_and_brackets
     assert MAX_DOCUMENT_BYTES // outcome_bytes([smallest]) * marks < MAX_VALUES
 
 
-def test_recent_revocations_get_only_the_space_that_remains() -> None:
+def test_a_nearly_full_status_file_includes_only_the_unwitnessed_revocations_that_fit() -> None:
     org = InMemoryOrg()
     for version in "12":
         org.release(version)

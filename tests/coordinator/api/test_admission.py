@@ -90,7 +90,7 @@ def test_no_ci_job_is_admitted_before_the_organization_is_created(without_log: G
     admit.assert_not_called()
 
 
-def test_a_job_whose_version_is_too_old_is_not_admitted(
+def test_a_ci_job_that_runs_an_outdated_quorumseal_version_is_refused(
     grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     admit = grpc_org.job_admission = AsyncMock()
