@@ -12,6 +12,8 @@ from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
+from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.in_memory_org import ROLES, first_proposal
@@ -39,6 +41,10 @@ def ask(version: str, batch: Batch) -> str:
     state_machine.submit(sign(asked, "rita"))
     for name in ("alice", "carol"):
         state_machine.submit(approval(name, asked, state_machine.at, ROLES))
+    # Without a cosignature, the coordinator would refuse new requests after a thousand releases.
+    checkpoint = state_machine.state.checkpoint
+    cosignature = cosign(checkpoint, secret("alice/witness"), "acme/alice", at=state_machine.at)
+    state_machine.add_cosignature(sign_checkpoint(checkpoint, secret("log")) + cosignature.encode())
     return asked.digest
 
 
