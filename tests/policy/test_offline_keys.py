@@ -188,6 +188,15 @@ def test_a_malformed_offline_key_is_reported_with_its_place(value: str) -> None:
     assert "root.offline_keys.alice" in error_of(lambda: read_policy_config(file))
 
 
+def test_an_offline_key_with_a_malformed_digest_of_its_second_key_is_refused() -> None:
+    second = digest_of(b"second")
+    config = replace(
+        read_policy_config(FILE), offline_keys={"alice": (replace(key("alice/safe"), mldsa44=second),)}
+    )
+    file = write_policy_config(config).replace(second, second[:-1])
+    assert "root.offline_keys.alice" in error_of(lambda: read_policy_config(file))
+
+
 LARGE_TEAM = {
     f"{role}{number}": {role} for role, size in (("a", 12), ("b", 5), ("c", 2)) for number in range(size)
 }

@@ -13,7 +13,7 @@ from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.bootstrap import draft_log_change
 from quorumseal.policy.proposal_checks import changes_only_log, check_change, check_since, check_sponsored
 from quorumseal.policy.proposal_review import review_change
-from quorumseal.policy.retirement import draft_new_log, select_retired
+from quorumseal.policy.retirement import check_retirement, draft_new_log, select_retired
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.earlier_releases import list_earlier_releases
 from quorumseal.replay.key_blocks import keys_of
@@ -197,6 +197,14 @@ def test_a_signer_refuses_a_new_log_that_does_more_than_retire() -> None:
     assert {check(*honest.inherited, **changes) for changes in hostile_changes} == {"proposal.unsafe"}
 
 
+def test_a_retirement_that_reorders_the_inherited_outcomes_is_refused() -> None:
+    org = org_with_old_releases()
+    honest = draft_retirement(org, "widget@3")
+    check_retirement(honest, context_of(org), at=org.now)
+    reordered = replace(honest, inherited=honest.inherited[::-1])
+    assert "would not inherit" in error_of(lambda: check_retirement(reordered, context_of(org), at=org.now))
+
+
 def test_the_coordinator_cannot_propose_to_retire_anything() -> None:
     org = org_from_file()
     org.release()
@@ -209,6 +217,7 @@ def test_the_coordinator_cannot_propose_to_retire_anything() -> None:
     for proposal in (retiring, as_recovery, keeping):
         assert not changes_only_log(proposal, context_of(org), at=org.now)
         assert answer(check_sponsored, proposal, context_of(org), at=org.now) == "proposal.unsafe"
+    assert "would not inherit" in error_of(lambda: check_sponsored(retiring, context_of(org), at=org.now))
     for proposal in (retiring, keeping):
         check_sponsored(with_signatures(org, proposal, "alice"), context_of(org), at=org.now)
         check_change(proposal, context_of(org), at=org.now)

@@ -7,6 +7,7 @@ from datetime import datetime
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.log_state import append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.statements.notes import PublisherConfirmation
@@ -72,6 +73,15 @@ def test_a_confirmation_from_a_log_that_hides_the_event_has_no_effect(org: InMem
     assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.stale mismatch"
     org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **seen), "pub").to_json())
     assert due(org) == expected != {}
+
+
+@pytest.mark.parametrize("field", ["policy", "head"])
+def test_a_confirmation_of_the_right_tree_with_another_policy_or_head_is_refused(
+    org: InMemoryOrg, field: str
+) -> None:
+    org.release(action="revoke")
+    seen = seen_in(org) | {field: digest_of(b"another")}
+    assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.stale mismatch"
 
 
 def test_confirming_a_hold_does_not_confirm_a_revocation_that_was_hidden_from_the_publisher(

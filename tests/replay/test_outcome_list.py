@@ -120,3 +120,10 @@ def test_the_outcome_of_a_ceremony_is_the_one_that_the_log_lists() -> None:
     requests = org.release(), org.release(action="revoke")
     found = tuple(outcome_of(org.ceremony_state_of(request)) for request in requests)
     assert found == outcomes_of(org.state, org.store)
+
+
+@pytest.mark.parametrize("entry", [b"{}", b'{"body":{"inherited":[', b'],"policy":{"body":{"inherited":['])
+def test_an_entry_without_a_list_of_inherited_outcomes_is_malformed(entry: bytes) -> None:
+    with pytest.raises(QuorumsealError) as refused:
+        policy_lookup.locate_inherited(entry)
+    assert refused.value.code == "format.malformed"

@@ -44,3 +44,11 @@ def test_an_approval_after_the_timeout_is_refused_even_before_the_abort_is_logge
     assert approves(org, asked, "carol") == "ceremony.expired"
     org.now = asked.expires
     assert rejects(org, asked, "carol") == "ceremony.expired"
+
+
+def test_an_approval_after_the_logged_timeout_is_refused_as_expired() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    org.wait(4 * DAY)
+    assert org.ceremony_state_of(asked).ending is EndReason.EXPIRED
+    assert approves(org, asked, "alice") == "ceremony.expired"

@@ -4,10 +4,11 @@
 import pytest
 
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.statements.notes import Extension, Reminder, Report
+from quorumseal.replay.extensions_and_reports import check_declaration
+from quorumseal.statements.notes import Extension, Reminder, Report, RequestDeclaration
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.kernel.results import FOREIGN, OK, TICK
+from tests.kernel.results import FOREIGN, OK, TICK, answer
 from tests.rules.submission_helpers import declares
 
 
@@ -80,3 +81,11 @@ def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_chan
     assert [report.signer for report in org.ceremony_state_of(urgent).declarations(Report)] == [
         "alice"
     ] * 3 + ["bob"]
+
+
+def test_a_declaration_of_an_unknown_kind_is_refused_instead_of_being_treated_as_a_reminder() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    unknown = RequestDeclaration(signer="rita", signed_at=org.now, request=asked.digest)
+    arguments = org.ceremony_state_of(asked), org.state.policy, org.state.settings
+    assert answer(check_declaration, unknown, *arguments, at=org.now) == "statement.unreadable"

@@ -131,6 +131,12 @@ def test_a_hostile_hash_never_becomes_a_path(org: GrpcOrg, digest: str, codes: l
     assert bytes_on_disk(org) == 0
 
 
+def test_an_upload_for_a_malformed_request_digest_is_refused(org: GrpcOrg) -> None:
+    put = wire.PutArtifactRequest(request_digest="../request", digest="sha256:" + "0" * 64, size=1, data=b"x")
+    error = error_of(call_raw_rpc, org, "PutArtifact", put.SerializeToString(), token_of("rita"))
+    assert error.code == "format.malformed"
+
+
 @pytest.mark.parametrize(
     ("size", "data", "code"),
     [
