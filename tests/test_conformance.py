@@ -172,6 +172,7 @@ def test_an_unpacked_case_has_the_exact_bytes_of_its_files_and_a_description(
         ("--unpack new --only no-such-case", "no case matches"),
     ],
 )
+@pytest.mark.slow
 def test_the_runner_unpacks_nothing_if_its_arguments_are_invalid(
     arguments: str, error: str, tmp_path: Path
 ) -> None:
@@ -240,5 +241,6 @@ def test_the_runner_refuses_its_own_option_after_the_program_name() -> None:
     assert (ran.returncode, "before the program" in ran.stderr) == (2, True)
 
 
+@pytest.mark.slow
 def test_the_runner_fails_if_no_case_matches() -> None:
     assert run("no-such-case", "").returncode == 2

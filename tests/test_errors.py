@@ -50,6 +50,7 @@ def test_quoted_truncates_long_text() -> None:
 
 
 @given(st.text() | st.text("'`\\\n\x1b\u202ea"))
+@pytest.mark.slow
 def test_quoted_escapes_quotation_marks_and_control_characters(text: str) -> None:
     within = quoted(text)[1:-1]
     assert within.isascii()

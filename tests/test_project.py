@@ -76,6 +76,7 @@ def test_a_subprocess_in_another_directory_imports_this_checkout(tmp_path: Path)
     assert Path(place.strip()).resolve() == ROOT / "quorumseal" / "__init__.py"
 
 
+@pytest.mark.slow
 def test_every_source_file_names_its_license_at_its_top() -> None:
     sources = {path: path.read_text() for path in files_ending(".py", ".go")}
     tops = {path: re.sub(r"\A#!.*\n", "", text) for path, text in sources.items() if text}
@@ -133,6 +134,7 @@ def leads_somewhere(document: Path, link: str) -> bool:
     return not anchor or target.suffix != ".md" or anchor in anchors(target)
 
 
+@pytest.mark.slow
 def test_every_relative_link_leads_to_a_file_and_heading_of_this_project() -> None:
     links = [(document, link) for document in files_ending(".md") for link in relative_links(document)]
     assert links
@@ -177,6 +179,7 @@ def test_the_page_of_limitations_has_at_most_twenty_short_entries_that_each_give
         assert "**What you can do:**" in entry, entry
 
 
+@pytest.mark.slow
 def test_no_file_imports_from_a_test_module() -> None:
     """Helpers that several files need belong in ``tests/harness``, or in a module next to the tests."""
     imports = [
@@ -189,6 +192,7 @@ def test_no_file_imports_from_a_test_module() -> None:
     assert imports == []
 
 
+@pytest.mark.slow
 def test_only_the_harness_defines_or_subclasses_a_test_organization() -> None:
     definition = re.compile(r"^ *class (\w*Org\b|\w+\(.*Org\b)", re.MULTILINE)
     directories = {path.parent for path in files_ending(".py") if definition.search(path.read_text())}

@@ -57,6 +57,7 @@ def forgeries() -> dict[str, list[Item]]:
     }
 
 
+@pytest.mark.slow
 def test_a_modified_or_forged_log_export_is_refused_without_an_audit_result() -> None:
     copy = export_for_audit(released())
     for title, items in forgeries().items():
@@ -101,6 +102,7 @@ def test_an_audit_pack_contains_only_the_attachments_for_its_period() -> None:
     assert (beyond["pack_differences"], beyond["counts"]["missing"], len(beyond["gaps"])) == ([], 0, 1)
 
 
+@pytest.mark.slow
 def test_checking_an_audit_pack_verifies_each_approval_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {export_for_audit(released('1.0'))}")
     verified, is_signed_by = Counter[bytes](), Envelope.is_signed_by

@@ -11,6 +11,7 @@ STILL_THERE = "widget@1.0 was revoked, but no publisher reported withdrawing it 
 LATE = "widget@1.0: pub reported a {} to index, which started after a revocation or during a hold"
 
 
+@pytest.mark.slow
 def test_failed_authorized_and_completed_deliveries_are_listed_and_are_not_exceptions() -> None:
     org = auditable_org(**with_targets())
     request = org.release()

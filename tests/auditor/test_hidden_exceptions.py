@@ -67,6 +67,7 @@ def test_a_planned_log_cannot_quietly_add_a_revocation_that_no_quorum_approved()
 
 
 @pytest.mark.parametrize("how", ["policy", "planned log", "reordered log"])
+@pytest.mark.slow
 def test_making_a_stolen_keys_release_valid_again_is_an_exception(how: str) -> None:
     (org := auditable_org()).release("1.0")
     org.release("2.0")

@@ -120,6 +120,7 @@ def test_a_stolen_key_is_listed_with_the_releases_that_depended_on_it(quarter: I
     ]
 
 
+@pytest.mark.slow
 def test_an_approval_by_a_revoked_key_is_still_listed_and_is_marked_as_such(quarter: InMemoryOrg) -> None:
     [void] = [row for row in ask(quarter, "releases") if row["release"] == "widget@3.1"]
     assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]

@@ -31,6 +31,8 @@ from tests.signer_agent.inspection.sample_reports import DIGEST as ATTESTED_DIGE
 from tests.signer_agent.inspection.sample_reports import GITHUB as ATTESTATION
 from tests.signer_agent.inspection.sample_reports import SOURCE as ATTESTED_SOURCE
 
+pytestmark = pytest.mark.slow
+
 REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
 ASK = JobRequestParams(
     product="widget",
@@ -111,7 +113,6 @@ def people(
         yield CliOrg(agent_factory, tmp_path / "work", monkeypatch, capsys)
 
 
-@pytest.mark.slow
 def test_a_job_requests_review_shows_the_pusher_and_commit_and_all_signers_can_approve(
     people: CliOrg, issuer: FakeOidcIssuer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -235,7 +236,6 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
     assert people.refused("alice", "review widget@1.0 --diff", exit_code=3).code == "job.token"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("repository", "commit", "severity"),
     [

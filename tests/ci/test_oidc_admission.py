@@ -35,6 +35,8 @@ from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
 from tests.harness.waiting import MAX_WAIT_SECONDS, wait_for_event
 
+pytestmark = pytest.mark.slow
+
 REPORT = b"<testsuite/>"
 ASK = JobRequestParams(
     product="widget", version="1.0", artifacts=(subject(),), evidence={"junit.xml": digest_of(REPORT)}
@@ -105,7 +107,6 @@ def test_repeating_a_job_request_creates_no_duplicate_while_it_is_open_or_approv
     assert [ceremony_state.is_committed for ceremony_state in endpoint.cases()] == [True]
 
 
-@pytest.mark.slow
 def test_a_replayed_token_does_not_reopen_a_rejected_request(endpoint: JobEndpoint) -> None:
     claims = endpoint.issuer.claims(ASK.audience, "1.0", now())
     endpoint.send(token := write_token(claims, rsa_key("first")))

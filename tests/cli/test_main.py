@@ -126,6 +126,7 @@ def test_an_option_that_is_also_the_name_of_a_local_file_is_refused(tmp_path: Pa
     assert (ran.exit, "also the name of a file here" in ran.text) == (2, True)
 
 
+@pytest.mark.slow
 def test_a_broken_pipe_exits_silently_with_a_failure_code(tmp_path: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
@@ -134,12 +135,14 @@ def test_a_broken_pipe_exits_silently_with_a_failure_code(tmp_path: Path) -> Non
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for lack of /dev/full")
+@pytest.mark.slow
 def test_a_full_disk_prints_a_one_line_error_instead_of_a_traceback(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
         message = process.communicate(timeout=MAX_WAIT_SECONDS)[1].decode()
     assert (message, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
 
 
+@pytest.mark.slow
 def test_symbols_are_escaped_when_the_output_encoding_is_ascii(tmp_path: Path) -> None:
     with start(ConsumerDir(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
         assert process.communicate(timeout=MAX_WAIT_SECONDS)[0].startswith(

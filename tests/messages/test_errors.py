@@ -19,6 +19,7 @@ PACKAGE = Path(quorumseal.__file__).parent
 UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
 
 
+@pytest.mark.slow
 def test_every_rule_and_witness_error_code_has_a_message_even_without_facts() -> None:
     kernel = (
         PACKAGE / "kernel" / f"{name}.py"

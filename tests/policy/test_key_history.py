@@ -103,6 +103,7 @@ def assert_lookups_match_a_scan(org: InMemoryOrg) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.slow
 def test_lookups_match_a_scan_while_keys_move_at_random(seed: int) -> None:
     org = InMemoryOrg()
     for _ in change_at_random(org, Random(seed)):

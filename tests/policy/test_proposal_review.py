@@ -37,6 +37,7 @@ def review(org: InMemoryOrg, proposal: Proposal) -> ProposalReview:
     return review_change(proposal, context_of(org), at=org.now)
 
 
+@pytest.mark.slow
 def test_the_review_lists_releases_that_depended_on_a_stolen_signing_or_witness_key() -> None:
     org = org_from_file()
     org.release("1.0")

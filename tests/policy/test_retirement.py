@@ -93,6 +93,7 @@ def verdicts_of(org: InMemoryOrg) -> list[str]:
         ("widget", [OK, "revoked", OK, "revoked_key", OK]),
     ],
 )
+@pytest.mark.slow
 def test_a_retired_release_is_unlisted_and_every_other_keeps_its_verdict(
     keep: str, verdicts: list[str]
 ) -> None:
@@ -166,6 +167,7 @@ def test_outcomes_from_a_lost_log_are_retired_by_the_start_of_the_current_log_an
     assert "1 release from an earlier log" in notice_texts(review.warnings)[0]
 
 
+@pytest.mark.slow
 def test_a_signer_refuses_a_new_log_that_does_more_than_retire() -> None:
     org = org_with_old_releases()
     honest = draft_retirement(org, "widget@3 widget@4")

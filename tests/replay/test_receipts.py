@@ -58,6 +58,7 @@ def test_the_limit_on_receipts_leaves_room_for_a_withdrawal(monkeypatch: pytest.
     assert report(org, request, "started", "deployer", "site") == OK
 
 
+@pytest.mark.slow
 def test_one_person_who_reaches_the_limit_of_publish_commands_does_not_block_another() -> None:
     org = publishing_org()
     request = org.release()

@@ -43,6 +43,7 @@ def download(path: Path, answer: Callable[[int], ArtifactChunk]) -> tuple[str | 
     return code_of(lambda: download_artifact(client, DIGEST, str(path))), offsets
 
 
+@pytest.mark.slow
 def test_an_interrupted_download_resumes_and_a_complete_one_needs_no_network(tmp_path: Path) -> None:
     def failing(offset: int) -> ArtifactChunk:
         if offset:

@@ -31,6 +31,7 @@ class Terminal(io.StringIO):
 
 
 @given(TEXTS, TEXTS)
+@pytest.mark.slow
 def test_arbitrary_text_cannot_forge_a_line_move_the_cursor_or_exceed_the_width(one: str, other: str) -> None:
     screen = Screen(out := io.StringIO())
     screen.say(Severity.CRITICAL, one)

@@ -64,6 +64,7 @@ def test_a_classical_proof_is_mentioned_only_on_request(hybrid: ConsumerDir) -> 
     assert not verify_with_library(hybrid)
 
 
+@pytest.mark.slow
 def test_a_classical_proof_is_refused_once_the_consumer_requires_post_quantum(hybrid: ConsumerDir) -> None:
     hybrid.put(BUNDLE, hybrid.acme.release(ONE_CLASSICAL, by="rita/hybrid"))
     hybrid.put("status.json", hybrid.acme.status())

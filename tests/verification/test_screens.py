@@ -116,6 +116,7 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
         yield f"After a {action}", 4, ARTIFACT
 
 
+@pytest.mark.slow
 def test_verify_output_matches_the_saved_snapshots(downloads: ConsumerDir) -> None:
     screens = []
     for title, exit_code, line in scenes(downloads):

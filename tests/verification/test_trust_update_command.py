@@ -13,6 +13,8 @@ from tests.harness.documents import DAY, HOUR
 from tests.harness.example_org import FIRST, ROOT, ExampleOrg
 from tests.harness.web import page, serving
 
+pytestmark = pytest.mark.slow
+
 
 def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
     """Return the exit code and the error code, and check that a failed update changed nothing."""

@@ -46,6 +46,7 @@ def test_the_verify_function_raises_value_error_for_a_naive_datetime() -> None:
         quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat("2027-01-04"))
 
 
+@pytest.mark.slow
 def test_verify_loads_no_network_witness_or_unix_module(
     downloads: ConsumerDir,
 ) -> None:

@@ -56,6 +56,7 @@ def ask(**fields: Any) -> bytes:
     return ServerReflectionRequest(**fields).SerializeToString()
 
 
+@pytest.mark.slow
 def test_anyone_can_check_and_watch_whether_the_coordinator_is_serving(grpc_org: GrpcOrg) -> None:
     health = health_of(grpc_org)
     changes = health.Watch(HealthCheckRequest(service=SERVICE))

@@ -29,6 +29,8 @@ from tests.harness.agents import code_of
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
 from tests.harness.keys import secret
 
+pytestmark = pytest.mark.slow
+
 FIRST, SECOND, THIRD = (bytes([number]) * 4 * MIB for number in range(3))
 
 
@@ -76,7 +78,6 @@ def test_an_interrupted_upload_resumes_after_a_restart(org: GrpcOrg) -> None:
     assert download(org, LARGE) is None
 
 
-@pytest.mark.slow
 def test_only_the_requester_uploads_until_the_release_is_approved(org: GrpcOrg) -> None:
     asked = request_files(org, b"good")
     assert upload(org, asked, b"good", by="dan") == "storage.not_allowed"
@@ -183,7 +184,6 @@ def test_a_release_has_a_size_limit(org: GrpcOrg) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_the_quota_counts_stored_and_partial_files_across_restarts(org: GrpcOrg) -> None:
     first, second, third = (
         request_files(org, file, version=f"{file[0]}.1") for file in (FIRST, SECOND, THIRD)
@@ -197,7 +197,6 @@ def test_the_quota_counts_stored_and_partial_files_across_restarts(org: GrpcOrg)
     assert upload(org, third, THIRD) is None
 
 
-@pytest.mark.slow
 def test_uploading_and_canceling_repeatedly_cannot_fill_the_disk(org: GrpcOrg) -> None:
     for number in range(4):
         whole, partial = (bytes([number, kind]) * 2 * MIB for kind in range(2))
@@ -212,7 +211,6 @@ def test_uploading_and_canceling_repeatedly_cannot_fill_the_disk(org: GrpcOrg) -
     assert bytes_on_disk(org) == 0
 
 
-@pytest.mark.slow
 def test_an_accomplice_cannot_keep_more_than_their_own_quota_stored(org: GrpcOrg) -> None:
     for number, file in enumerate((FIRST, SECOND, THIRD)):
         asked = request_files(org, file, version=f"{number}.1")

@@ -53,6 +53,7 @@ def test_doctor_passes_only_while_the_coordinator_is_running() -> None:
         (lambda: add_setting("color = 1"), "color is not a known field"),
     ],
 )
+@pytest.mark.slow
 def test_doctor_reports_each_fault_exactly_once(mishap: Callable[[], object], message: str) -> None:
     set_up()
     mishap()

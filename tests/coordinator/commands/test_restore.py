@@ -218,6 +218,7 @@ def test_a_new_log_keeps_the_blocked_keys_from_both_sides_of_a_split_view() -> N
 
 
 @pytest.mark.parametrize("extra", ["release", "policy"])
+@pytest.mark.slow
 def test_a_conflicting_export_is_refused_if_skipping_it_would_lose_more_than_blocks(extra: str) -> None:
     org = org_of_yesterday()
     other = branch_of(org)

@@ -54,6 +54,7 @@ def test_restore_is_refused_while_a_coordinator_is_running(db_org: DatabaseOrg, 
 
 
 @on_sqlite
+@pytest.mark.slow
 def test_a_damaged_database_is_replaced_and_another_organizations_is_not(
     backup: Path, tmp_path: Path
 ) -> None:

@@ -43,6 +43,7 @@ def pages(source: DatabaseOrg) -> list[LogPage]:
     return pages
 
 
+@pytest.mark.slow
 def test_import_restores_all_logs_and_attachments_and_is_idempotent(
     empty: Storage, source: DatabaseOrg, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -56,6 +57,7 @@ def test_import_restores_all_logs_and_attachments_and_is_idempotent(
         assert transaction.attachments([TEXT.digest])
 
 
+@pytest.mark.slow
 def test_import_accepts_a_checkpoint_on_a_page_without_entries(
     empty: Storage, source: DatabaseOrg, pages: list[LogPage]
 ) -> None:

@@ -187,6 +187,7 @@ def test_withdrawing_an_invitation_also_refuses_the_invitees_waiting_rpc(grpc_or
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])
+@pytest.mark.slow
 def test_an_enrollment_is_dropped_when_its_sponsors_key_is_blocked_or_replaced(
     grpc_org: GrpcOrg, is_replaced: bool
 ) -> None:

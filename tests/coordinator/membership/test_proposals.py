@@ -101,6 +101,7 @@ def test_a_proposal_needs_a_current_administrators_signature_and_an_available_lo
     assert kept(transport) == []
 
 
+@pytest.mark.slow
 def test_a_flood_of_proposals_displaces_only_its_senders_own(grpc_org: GrpcOrg) -> None:
     alices, bob = grpc_org.propose("alice"), grpc_org.link("bob")
     grpc_org.link("alice").put_proposal(alices)
@@ -126,6 +127,7 @@ def test_a_proposal_survives_a_block_of_its_only_signer_and_is_removed_when_it_e
         assert kept(transport) == expected
 
 
+@pytest.mark.slow
 def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(grpc_org: GrpcOrg) -> None:
     transport, _, proposal = grpc_org.link("dan"), grpc_org.submit_request(), grpc_org.propose()
     grpc_org.api._membership.close()  # The call itself must adopt the policy, without the background thread.

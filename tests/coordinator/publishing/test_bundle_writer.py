@@ -18,6 +18,8 @@ from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import secret
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 
+pytestmark = pytest.mark.slow
+
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
 
@@ -93,7 +95,6 @@ def test_an_emptied_directory_gets_the_bundles_of_all_logs(
     assert found == [db_org.bundle(first), db_org.bundle(second)]
 
 
-@pytest.mark.slow
 @on_sqlite
 def test_a_failing_publish_directory_is_retried_and_does_not_block_the_others(
     db_org: DatabaseOrg, tmp_path: Path

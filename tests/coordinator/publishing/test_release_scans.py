@@ -150,6 +150,7 @@ def test_a_new_exporter_works_in_pages_and_a_withdrawal_overtakes_its_backlog() 
 
 
 @pytest.mark.usefixtures("small_pages")
+@pytest.mark.slow
 def test_a_signing_outage_neither_stops_withdrawals_nor_loses_releases() -> None:
     org = org_with_findings()
     org.release("0")

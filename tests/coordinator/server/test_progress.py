@@ -49,6 +49,7 @@ def measure(monitor: ProgressMonitor, org: InMemoryOrg) -> tuple[dict[str, float
     return {name: value for name, _, value in found.gauges}, [warning.code for warning in found.warnings]
 
 
+@pytest.mark.slow
 def test_an_ordinary_day_has_no_warnings_and_old_releases_are_not_read_again(
     monitor: ProgressMonitor,
 ) -> None:
@@ -67,6 +68,7 @@ def test_an_ordinary_day_has_no_warnings_and_old_releases_are_not_read_again(
     assert len(read) == 1
 
 
+@pytest.mark.slow
 def test_a_release_without_a_witness_warns_after_an_hour_until_it_is_cosigned(
     monitor: ProgressMonitor,
 ) -> None:
@@ -83,6 +85,7 @@ def test_a_release_without_a_witness_warns_after_an_hour_until_it_is_cosigned(
 
 
 @pytest.mark.parametrize("witness", ["alice", ""])
+@pytest.mark.slow
 def test_a_week_without_a_cosignature_warns(monitor: ProgressMonitor, witness: str) -> None:
     org = InMemoryOrg()
     org.cosign_checkpoint(witness)
@@ -106,6 +109,7 @@ def test_an_undelivered_release_warns_until_its_receipt_arrives(monitor: Progres
 
 
 @pytest.mark.parametrize("outcome", [None, DeliveryOutcome.NOT_WITHDRAWN, DeliveryOutcome.WITHDRAWN])
+@pytest.mark.slow
 def test_a_revoked_release_warns_for_a_week_unless_it_is_withdrawn(
     monitor: ProgressMonitor, outcome: DeliveryOutcome | None
 ) -> None:
@@ -138,6 +142,7 @@ def test_slow_approvals_warn(monitor: ProgressMonitor) -> None:
     assert (gauges["approval_seconds"] // 3600, warnings) == (60, ["health.slow_approvals"])
 
 
+@pytest.mark.slow
 def test_a_policy_warns_60_days_before_it_expires(monitor: ProgressMonitor) -> None:
     org = InMemoryOrg()
     org.wait(304 * DAY)
@@ -146,6 +151,7 @@ def test_a_policy_warns_60_days_before_it_expires(monitor: ProgressMonitor) -> N
     assert "health.policy" in measure(monitor, org)[1]
 
 
+@pytest.mark.slow
 def test_a_filling_disk_warns_before_uploads_or_writes_stop(monitor: ProgressMonitor, disk: Mock) -> None:
     org, disk.free = InMemoryOrg(), 2560 << 20
     gauges, warnings = measure(monitor, org)

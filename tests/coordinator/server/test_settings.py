@@ -9,6 +9,8 @@ from coordinator.server.settings import change_setting
 from quorumseal.errors import UserFacingError
 from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, settings
 
+pytestmark = pytest.mark.slow
+
 FILE = DIRECTORY / "coordinator.toml"
 
 
@@ -65,7 +67,6 @@ def test_changing_a_setting_preserves_comments_and_other_settings(written: str) 
     assert FILE.read_text() == before.replace(f"{written}  # mine", '["a\\\\1", "b\\""]  # mine')
 
 
-@pytest.mark.slow
 def test_the_logs_key_opens_only_with_its_passphrase() -> None:
     Path("passphrase").write_text("correct horse\n")
     Path("passphrase").chmod(0o600)

@@ -25,6 +25,8 @@ from tests.harness.documents import sign, with_digest
 from tests.harness.grpc_org import GrpcOrg
 from tests.harness.waiting import eventually
 
+pytestmark = pytest.mark.slow
+
 
 class ExporterHarness:
     """A coordinator that publishes into a directory, and an exporter that signs releases."""
@@ -73,7 +75,6 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExporterHa
         yield ExporterHarness(grpc_org, tmp_path / "web")
 
 
-@pytest.mark.slow
 def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_revocation(
     site: ExporterHarness,
 ) -> None:
@@ -97,7 +98,6 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
 
 
-@pytest.mark.slow
 def test_a_failed_export_is_reported_blocks_no_other_release_and_is_removed_on_revocation(
     site: ExporterHarness,
 ) -> None:
@@ -154,7 +154,6 @@ def test_exported_files_are_restored_to_a_deleted_publish_directory(site: Export
         eventually(lambda: site.directories() == {"widget@1.0.signatures"})
 
 
-@pytest.mark.slow
 def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(site: ExporterHarness) -> None:
     request = site.release("1.0")
     site.work()

@@ -108,6 +108,7 @@ def test_a_read_transaction_does_not_see_later_writes(storage: Storage) -> None:
         assert reader.kv_items("invitation") == {}
 
 
+@pytest.mark.slow
 def test_concurrent_write_transactions_are_serialized(storage: Storage, database_url: str) -> None:
     def count(_: int) -> None:
         with closing(Storage(database_url, "acme")) as own, own.writing() as transaction:
@@ -136,6 +137,7 @@ def test_concurrent_initialization_of_an_empty_database_succeeds(database_url: s
         ("UPDATE head SET entries = 7", "coordinator.needs_restore incomplete"),
     ],
 )
+@pytest.mark.slow
 def test_an_incomplete_or_incompatible_database_is_refused(
     storage: Storage, database_url: str, harm: str, code: str
 ) -> None:

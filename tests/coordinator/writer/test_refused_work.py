@@ -55,6 +55,7 @@ def test_a_writer_does_not_start_on_a_database_file_that_it_cannot_write(
             assert not writer.is_serving
 
 
+@pytest.mark.slow
 def test_an_outage_lasts_until_the_disk_has_room_again(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -18,6 +18,8 @@ from tests.harness.documents import DAY, sign
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually, wait_for_event
 
+pytestmark = pytest.mark.slow
+
 HOUR = timedelta(hours=1)
 
 
@@ -42,7 +44,6 @@ def send(
     return db_org.writer.run(lambda batch: (batch.state_machine.submit(sign(asked, "rita")), then(batch)))
 
 
-@pytest.mark.slow
 def test_acknowledged_statements_survive_a_restart_and_the_request_can_be_completed(
     db_org: DatabaseOrg,
 ) -> None:
@@ -97,7 +98,6 @@ def test_a_database_error_fails_one_work_item_and_not_its_batch(db_org: Database
     ] == ["2"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 def test_writes_fail_on_a_full_disk_and_resume_once_there_is_space(db_org: DatabaseOrg) -> None:
     def allow_pages(count: int) -> None:
@@ -132,7 +132,6 @@ def test_a_crashed_writer_records_its_failure_and_fails_waiting_callers(db_org: 
     assert not db_org.writer.is_serving
 
 
-@pytest.mark.slow
 def test_a_request_timeout_is_processed_without_any_rpc(db_org: DatabaseOrg) -> None:
     db_org.submit_request()
     for _ in range(4):
@@ -142,7 +141,6 @@ def test_a_request_timeout_is_processed_without_any_rpc(db_org: DatabaseOrg) -> 
     db_org.check_stored()
 
 
-@pytest.mark.slow
 def test_a_break_glass_veto_window_ends_on_time_while_an_older_request_is_open(db_org: DatabaseOrg) -> None:
     db_org.submit_request(version="0.9")
     assert db_org.ceremony_state_of(db_org.release(action="break-glass")).is_witnessed
@@ -176,7 +174,6 @@ def test_a_wrong_clock_at_startup_causes_no_request_timeout(db_org: DatabaseOrg)
     db_org.check_stored()
 
 
-@pytest.mark.slow
 def test_a_policy_with_a_new_log_key_is_adopted_only_if_the_writer_has_that_key(
     db_org: DatabaseOrg,
 ) -> None:
@@ -190,7 +187,6 @@ def test_a_policy_with_a_new_log_key_is_adopted_only_if_the_writer_has_that_key(
     db_org.check_stored()
 
 
-@pytest.mark.slow
 def test_a_log_whose_key_is_lost_is_read_only_until_a_new_log_starts(db_org: DatabaseOrg) -> None:
     db_org.release()
     db_org.keys, last = ["log/2"], db_org.checkpoint()

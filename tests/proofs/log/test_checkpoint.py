@@ -156,6 +156,7 @@ def test_a_checkpoint_with_an_invalid_origin_size_or_root_raises_value_error(
 
 
 @given(size=st.integers(1, 2**53 - 1), root=st.binary(min_size=32, max_size=32))
+@pytest.mark.slow
 def test_any_checkpoint_survives_the_round_trip(size: int, root: bytes) -> None:
     checkpoint = Checkpoint(ORIGIN, size, root)
     assert open_checkpoint(sign_checkpoint(checkpoint, KEY), ORIGIN, [KEY.public]) == checkpoint

@@ -92,6 +92,7 @@ def test_appending_gives_every_complete_node_once_and_the_leaf_first() -> None:
 
 
 @given(st.lists(st.integers(0, 9), max_size=12))
+@pytest.mark.slow
 def test_appending_leaves_in_batches_gives_the_same_tree_as_appending_them_one_by_one(
     batches: list[int],
 ) -> None:
@@ -206,6 +207,7 @@ def test_an_inclusion_proof_is_refused_for_another_leaf_index_or_root(
 
 
 @given(st.data())
+@pytest.mark.slow
 def test_inclusion_proofs_verify_in_very_large_trees(data: st.DataObject) -> None:
     leaf = leaf_hash(b"the same each time")
     levels = [leaf]

@@ -179,6 +179,7 @@ def test_a_note_with_the_maximum_number_of_signature_lines_is_accepted() -> None
 
 
 @given(st.text(st.characters(exclude_categories=["Cs", "Cc"]), max_size=80).map(lambda text: text + "\n"))
+@pytest.mark.slow
 def test_any_text_survives_the_round_trip(text: str) -> None:
     assert open_note(sign_note(text, KEY, NAME), NAME, [KEY.public]) == text
 

@@ -245,6 +245,7 @@ def test_bytes_moved_between_signature_and_message_do_not_verify() -> None:
 
 
 @given(st.binary(min_size=32, max_size=32), st.binary(max_size=100))
+@pytest.mark.slow
 def test_a_public_key_verifies_only_the_signed_message(seed: bytes, message: bytes) -> None:
     key = Ed25519PrivateKey(seed)
     key.public.verify(key.sign(message), message)

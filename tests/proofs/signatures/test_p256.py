@@ -175,6 +175,7 @@ def test_a_public_key_that_is_not_an_uncompressed_point_is_refused(first: str) -
 
 
 @given(st.integers(1, N - 1), st.binary(max_size=100))
+@pytest.mark.slow
 def test_a_public_key_verifies_only_the_signed_message(scalar: int, message: bytes) -> None:
     key = P256PrivateKey(scalar.to_bytes(32, "big"))
     key.public.verify(key.sign(message), message)

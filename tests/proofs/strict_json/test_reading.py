@@ -174,6 +174,7 @@ def test_the_error_for_a_malformed_document_gives_the_position() -> None:
 
 
 @given(st.text(alphabet='[]{}",:\\u0019 aNdé', max_size=120))
+@pytest.mark.slow
 def test_accepted_json_has_the_value_that_the_standard_library_reads(text: str) -> None:
     try:
         value = read_json(text.encode())
@@ -201,6 +202,7 @@ def test_excessive_nesting_is_refused_for_any_mix_of_brackets_quotes_and_escapes
         read_json(("[" * max(0, MAX_DEPTH + 1 - deepest) + "".join(pieces)).encode())
 
 
+@pytest.mark.slow
 def test_a_document_has_at_most_250000_commas_and_opening_brackets_outside_texts() -> None:
     assert read_json(b'[",[{"' + b",0" * 249_999 + b"]") == [",[{", *[0] * 249_999]
     with refuses(FormatError, "250000 values"):

@@ -33,6 +33,7 @@ def test_control_characters_use_short_escapes_where_json_has_them() -> None:
     )
 
 
+@pytest.mark.slow
 def test_every_character_is_written_as_the_independent_writer_writes_it() -> None:
     text = "".join(map(chr, [*range(0xD800), *range(0xE000, 0x110000)]))
     value: JsonValue = {chr(code) + suffix: code for code in reversed(range(128)) for suffix in ("a", "")}

@@ -66,6 +66,7 @@ def _sign(made: ThresholdKey, names: tuple[str, ...]) -> bytes:
     return signing.aggregate(parts)
 
 
+@pytest.mark.slow
 def test_any_threshold_of_holders_can_sign_with_a_new_key_and_fewer_cannot() -> None:
     names = ("alice", "bob", "carol", "dan")
     made = _make(3, *names)

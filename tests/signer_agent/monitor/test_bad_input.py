@@ -77,6 +77,7 @@ def assert_fails_alone(world: MonitorHarness, broken: str, healthy: Registry) ->
 
 @each_kind
 @pytest.mark.parametrize("make_page", BAD_PAGES.values(), ids=[*BAD_PAGES])
+@pytest.mark.slow
 def test_a_bad_response_makes_the_check_incomplete_and_does_not_stop_other_locations(
     world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str, make_page: Callable[[Registry], Page]
 ) -> None:
@@ -98,6 +99,7 @@ def test_an_unreachable_registry_makes_the_check_incomplete(world: MonitorHarnes
 
 
 @each_kind
+@pytest.mark.slow
 def test_a_registry_timeout_makes_the_check_incomplete(
     world: MonitorHarness, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
@@ -138,6 +140,7 @@ def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: Monito
 
 @each_kind
 @pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\ud800", "3\udc80"], ids=ascii)
+@pytest.mark.slow
 def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_finding(
     world: MonitorHarness, kind: str, name: str
 ) -> None:
@@ -155,6 +158,7 @@ def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_
 @pytest.mark.parametrize(
     "name", ["2\u202e1", "2" * 5000, "2$(id)'", "--2"], ids=["bidi", "long", "shell", "dash"]
 )
+@pytest.mark.slow
 def test_a_misleading_version_name_is_printed_safely_and_can_be_added_to_the_shipped_list(
     world: MonitorHarness, kind: str, name: str
 ) -> None:
@@ -210,6 +214,7 @@ def test_a_compressed_listing_is_read(world: MonitorHarness, kind: str) -> None:
 
 @each_kind
 @pytest.mark.parametrize("is_same_host", [False, True])
+@pytest.mark.slow
 def test_no_token_follows_a_redirect(
     world: MonitorHarness, tmp_path: Path, kind: str, is_same_host: bool
 ) -> None:

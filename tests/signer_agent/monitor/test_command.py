@@ -27,6 +27,7 @@ sys.exit(main(sys.argv[1:]))
 
 
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.slow
 def test_the_monitor_detects_new_and_replaced_versions_without_an_organization(
     world: MonitorHarness, kind: str
 ) -> None:

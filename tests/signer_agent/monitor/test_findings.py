@@ -30,6 +30,7 @@ def lifts(world: MonitorHarness) -> frozenset[str]:
 
 
 @each_kind
+@pytest.mark.slow
 def test_an_unapproved_version_stays_a_finding_after_its_removal_until_it_is_listed(
     world: MonitorHarness, kind: str
 ) -> None:
@@ -195,6 +196,7 @@ def test_a_malformed_npm_version_is_critical_and_hides_nothing(world: MonitorHar
 
 @each_kind
 @pytest.mark.parametrize(("action", "words"), [("revoke", "was revoked"), ("hold", "is on hold")])
+@pytest.mark.slow
 def test_a_revoked_or_held_release_is_critical_until_that_is_lifted(
     world: MonitorHarness, kind: str, action: str, words: str
 ) -> None:
@@ -222,6 +224,7 @@ def test_withdrawing_or_removing_a_revoked_release_ends_its_finding(world: Monit
 
 @each_kind
 @pytest.mark.parametrize("was_approved", [False, True])
+@pytest.mark.slow
 def test_a_revoked_release_is_critical_even_if_it_is_listed_as_kept(
     world: MonitorHarness, kind: str, was_approved: bool
 ) -> None:
@@ -319,6 +322,7 @@ def test_a_tag_that_moves_forward_during_an_incomplete_check_is_not_a_rollback(w
 
 
 @each_kind_with_tags
+@pytest.mark.slow
 def test_a_backport_and_a_rejected_request_cause_no_finding(world: MonitorHarness, kind: str) -> None:
     registry = world.start(kind, "1.0.0", "2.0.0")
     world.org.reject(

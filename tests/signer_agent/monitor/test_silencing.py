@@ -183,6 +183,7 @@ def test_a_bad_version_that_npm_can_select_is_critical_while_the_good_one_is_on_
     world.expect("critical: The version 1.0.1 * npm can still select it, *")
 
 
+@pytest.mark.slow
 def test_a_deprecated_bad_version_is_critical_only_if_no_good_patch_version_follows(
     world: MonitorHarness,
 ) -> None:

@@ -172,6 +172,7 @@ def test_a_broken_ledger_is_announced(host: Host) -> None:
     assert host.check(10 * MINUTE) == [INCOMPLETE]
 
 
+@pytest.mark.slow
 def test_warnings_policies_and_revocations_are_announced_once_even_after_a_restart(host: Host) -> None:
     removed = host.release("1.1")
     revoked = host.release("1.2")
@@ -191,6 +192,7 @@ def test_warnings_policies_and_revocations_are_announced_once_even_after_a_resta
     assert host.check() == [HEARTBEAT]
 
 
+@pytest.mark.slow
 def test_a_failing_channel_is_retried_and_stops_the_heartbeat_but_not_the_other_channels(host: Host) -> None:
     host.restart("hook", "pager")
     host.check()

@@ -13,6 +13,8 @@ from quorumseal.statements.policy_settings import require_settings
 from tests.harness.cli_org import CliOrg
 from tests.harness.process_org import ProcessOrg
 
+pytestmark = pytest.mark.slow
+
 HASH = "a" * 64
 TARGET = '\n[targets.npm]\nproduct = "widget"\nfiles = ["*"]\nlocation = "npm:widget"\n'
 
@@ -174,7 +176,6 @@ def test_urgent_requests_that_the_change_would_end_are_named_first(people: CliOr
     )
 
 
-@pytest.mark.slow
 def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: ProcessOrg) -> None:
     team.create_organization()
     stick = team.computer("stick")

@@ -52,6 +52,7 @@ def test_delivery_and_withdrawal_can_be_repeated(tmp_path: Path, site: Path, fil
 
 
 @pytest.mark.parametrize("existing", [{"a": "a", "b": "x"}, {"a": "a", "b": "b", "c": "c"}, {"a": "a"}])
+@pytest.mark.slow
 def test_a_directory_with_other_files_is_neither_changed_nor_withdrawn(
     tmp_path: Path, site: Path, files: list[Path], existing: dict[str, str]
 ) -> None:
@@ -70,6 +71,7 @@ def test_two_files_with_one_name_are_refused(
 
 
 @pytest.mark.parametrize(("ending", "code"), [("kill -9 $PPID", -9), ("exit 65", 1)])
+@pytest.mark.slow
 def test_a_crash_between_two_files_shows_neither_and_a_retry_recovers(
     tmp_path: Path, site: Path, files: list[Path], ending: str, code: int
 ) -> None:

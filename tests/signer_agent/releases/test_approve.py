@@ -17,6 +17,8 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subj
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.harness.web import page, serving
 
+pytestmark = pytest.mark.slow
+
 START, APPROVE = f"request widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
 CHECKED = (
     rule(
@@ -83,7 +85,6 @@ def test_approve_refuses_files_with_a_different_digest_and_suggests_a_rejection(
     )
 
 
-@pytest.mark.slow
 def test_approving_without_the_files_needs_accept_warnings_even_at_a_terminal(people: CliOrg) -> None:
     people.run("rita", f"{START} --no-upload")
     (people.directory / ARTIFACT).unlink()
@@ -94,7 +95,6 @@ def test_approving_without_the_files_needs_accept_warnings_even_at_a_terminal(pe
     assert "--accept-warnings colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
 
 
-@pytest.mark.slow
 def test_accepting_a_critical_finding_needs_a_reason_that_other_approvers_see(people: CliOrg) -> None:
     people.run("rita", f"{START} --reason Urgent")
     people.link.attachments.clear()
@@ -117,7 +117,6 @@ def test_approve_fails_if_the_request_is_replaced_during_the_prompt(people: CliO
     assert people.signers() == []
 
 
-@pytest.mark.slow
 def test_approve_with_yes_refuses_a_request_that_replaced_the_reviewed_one(people: CliOrg) -> None:
     first = people.org.submit_request()
     people.run("alice", "review widget@1.0")
@@ -129,7 +128,6 @@ def test_approve_with_yes_refuses_a_request_that_replaced_the_reviewed_one(peopl
     assert "approved the break-glass" in people.run("alice", f"{APPROVE} --yes").text
 
 
-@pytest.mark.slow
 def test_approve_requires_the_request_option_when_several_requests_are_open(people: CliOrg) -> None:
     first, second = (
         people.org.submit_request(),
@@ -188,7 +186,6 @@ def test_a_waived_check_is_a_warning_and_is_left_out_of_the_approval(people: Cli
     assert approval_of(people).checks == set()
 
 
-@pytest.mark.slow
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), REQUESTER_ROLES),))
 @pytest.mark.inspected
 def test_an_inspector_gets_temporary_copies_and_its_check_needs_all_files_to_be_present(
@@ -214,7 +211,6 @@ def test_an_inspector_gets_temporary_copies_and_its_check_needs_all_files_to_be_
     assert not Path(seen["details"][0]).parent.exists()
 
 
-@pytest.mark.slow
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), REQUESTER_ROLES),))
 @pytest.mark.inspected
 def test_a_failed_inspector_causes_a_critical_finding_and_its_checks_cannot_be_claimed(
@@ -232,7 +228,6 @@ def test_a_failed_inspector_causes_a_critical_finding_and_its_checks_cannot_be_c
     people.run("carol", f"{APPROVE} --yes {despite}")
 
 
-@pytest.mark.slow
 def test_a_download_needs_consent_and_a_private_url_must_be_allowed_in_the_settings(people: CliOrg) -> None:
     asked: list[str] = []
 
@@ -265,7 +260,6 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
     people.run("alice", "review widget@1.0 --evidence-to saved", exit_code=2)
 
 
-@pytest.mark.slow
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
     assert "You have no veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
@@ -274,7 +268,6 @@ def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOr
     assert "--accept-warnings rejected" in people.refused("bob", f"{APPROVE} --yes").text
 
 
-@pytest.mark.slow
 def test_one_rejection_during_the_veto_window_ends_a_break_glass_request(people: CliOrg) -> None:
     people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes")
     assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes").text
@@ -282,7 +275,6 @@ def test_one_rejection_during_the_veto_window_ends_a_break_glass_request(people:
     people.run("alice", "wait widget@1.0", exit_code=3)
 
 
-@pytest.mark.slow
 def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) -> None:
     people.run("rita", f"{START} --reason Urgent")
     people.run("rita", "fetch --log log.transfer")

@@ -150,6 +150,7 @@ def test_evidence_hidden_behind_another_file_of_the_same_name_is_reported_as_mis
 
 
 @pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, duration=HOUR)))
+@pytest.mark.slow
 def test_revoked_or_held_files_cause_a_finding_when_requested_under_another_version(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="hold")

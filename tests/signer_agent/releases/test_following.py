@@ -16,12 +16,13 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD
 from tests.harness.in_memory_org import ROOT, witnessed_log
 
+pytestmark = pytest.mark.slow
+
 
 def listed(people: CliOrg, who: str, options: str = "") -> list[str]:
     return [record["version"] for record in people.run(who, f"list {options} --json").json["releases"]]
 
 
-@pytest.mark.slow
 def test_list_shows_requests_that_await_the_user_first_regardless_of_age(people: CliOrg) -> None:
     people.org.submit_request()
     people.org.approve(people.org.submit_request(version="2.0"), "alice")
@@ -33,7 +34,6 @@ def test_list_shows_requests_that_await_the_user_first_regardless_of_age(people:
     people.run("bob", "list gizmo", exit_code=2)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", ["list --limit 3", "approve widget@1.0 --yes"])
 def test_list_and_approve_read_no_more_entries_as_the_log_grows(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch, line: str
@@ -82,7 +82,6 @@ def test_read_commands_use_the_replica_during_an_outage_but_wait_and_fetch_exit_
     people.run("bob", "fetch widget@1.0", exit_code=7)
 
 
-@pytest.mark.slow
 def test_wait_cosigns_the_log_and_exits_with_the_code_for_the_release_status(people: CliOrg) -> None:
     people.org.approve(people.org.submit_request())
     people.org.submit_request(version="2.0")

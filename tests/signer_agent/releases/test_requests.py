@@ -19,6 +19,8 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.harness.keys import key
 
+pytestmark = pytest.mark.slow
+
 START = f"request widget@1.0 {ARTIFACT}"
 COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),))
 
@@ -137,7 +139,6 @@ def test_a_request_without_files_reuses_break_glass_files_but_not_those_of_an_op
     assert "ratification" in people.run("alice", "approve widget@1.0 --yes").text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("verb", ["revoke", "hold"])
 def test_a_revocation_or_hold_leaves_out_files_shared_with_valid_releases(people: CliOrg, verb: str) -> None:
     license_file = subject("LICENSE", b"free")
@@ -152,7 +153,6 @@ def test_a_revocation_or_hold_leaves_out_files_shared_with_valid_releases(people
     people.run("rita", "wait widget@2.0", exit_code=0)
 
 
-@pytest.mark.slow
 def test_requesting_revoked_files_needs_the_lift_option_and_approvers_are_warned(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="revoke")
@@ -217,7 +217,6 @@ def test_the_request_expiry_leaves_time_after_the_timeout_for_extensions_and_a_w
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
 
 
-@pytest.mark.slow
 @COUNTS
 @pytest.mark.inspected
 def test_the_request_reason_is_not_reused_as_the_reason_for_accepting_a_critical_finding(

@@ -17,6 +17,8 @@ from signer_agent.review.stored_artifacts import download_stored
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, subject
 
+pytestmark = pytest.mark.slow
+
 DIGEST = sha256(GOOD).digest()
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 
@@ -44,7 +46,6 @@ def test_repeating_an_embargoed_request_does_not_upload_local_files(people: CliO
     assert "upload" not in people.link.calls
 
 
-@pytest.mark.slow
 def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_change(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -79,7 +80,6 @@ def test_an_approver_needs_no_files_and_downloads_them_only_once(people: CliOrg)
     assert list(people.directory.iterdir()) == []
 
 
-@pytest.mark.slow
 def test_a_download_never_replaces_a_local_build(people: CliOrg) -> None:
     people.run("rita", REQUEST)
     people.run("alice", "approve widget@1.0 --yes")

@@ -35,6 +35,7 @@ def _short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("signer_agent.signing.confirmations.MAX_WAIT_SECONDS", 0.1)
 
 
+@pytest.mark.slow
 def test_the_prompt_names_the_targets_before_anything_is_signed(people: CliOrg) -> None:
     people.run("rita", REQUEST)
     assert PROMPT in people.run("alice", "review widget@1.0").text
@@ -135,6 +136,7 @@ def test_hiding_a_change_from_the_publisher_causes_a_critical_finding(people: Cl
     assert FINDING in people.run("alice", "list").text
 
 
+@pytest.mark.slow
 def test_an_unconfirmed_change_is_a_finding_after_15_minutes_until_the_publisher_runs(people: CliOrg) -> None:
     people.org.now = datetime.now(UTC).replace(microsecond=0) - 16 * MINUTE
     people.org.change()
@@ -145,6 +147,7 @@ def test_an_unconfirmed_change_is_a_finding_after_15_minutes_until_the_publisher
     assert FINDING not in people.run("alice", "list").text
 
 
+@pytest.mark.slow
 def test_a_refused_confirmation_is_a_warning_and_is_retried(people: CliOrg) -> None:
     def refuse(_: Envelope) -> None:
         raise QuorumsealError("coordinator.unreachable")
@@ -157,6 +160,7 @@ def test_a_refused_confirmation_is_a_warning_and_is_retried(people: CliOrg) -> N
     assert people.org.state.unconfirmed == ()
 
 
+@pytest.mark.slow
 def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliOrg) -> None:
     def withhold_receipts(envelope: Envelope) -> None:
         if Receipt.TYPE.encode() not in envelope.payload:
@@ -207,6 +211,7 @@ def test_an_organization_without_a_publisher_never_waits(people: CliOrg) -> None
     assert "wait" not in people.link.calls
 
 
+@pytest.mark.slow
 def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: CliOrg) -> None:
     def refuse_receipts(envelope: Envelope) -> None:
         if Receipt.TYPE.encode() in envelope.payload:

@@ -8,6 +8,8 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, HOUR
 from tests.signer_agent.releases.harness import revoke_dan
 
+pytestmark = pytest.mark.slow
+
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 
 
@@ -55,7 +57,6 @@ def test_a_reapproval_keeps_the_ticket(people: CliOrg) -> None:
     assert tickets(people) == ["CHG-1", "CHG-1"]
 
 
-@pytest.mark.slow
 def test_an_approver_who_accepts_a_warning_must_say_why_at_a_terminal(people: CliOrg) -> None:
     people.org.release("2.0")
     people.run("rita", REQUEST)

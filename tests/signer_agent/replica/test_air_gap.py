@@ -15,6 +15,8 @@ from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import approval, sign
 from tests.harness.in_memory_org import ROLES
 
+pytestmark = pytest.mark.slow
+
 REASON = Attachment.of(b"looks good", salt=bytes(16))
 NOTES = DecisionNotes(reason=REASON.digest).to_json()
 
@@ -72,7 +74,6 @@ def test_a_lost_transfer_file_is_rewritten_with_its_request_and_approval(agent_f
     assert agent_factory.link.attachments == {REASON.digest: REASON}
 
 
-@pytest.mark.slow
 def test_offline_sync_accepts_an_outdated_log_export_and_one_that_spans_a_new_log(
     agent_factory: AgentFactory,
 ) -> None:

@@ -92,6 +92,7 @@ def test_a_partial_download_of_a_forged_branch_does_not_block_the_real_log(
     assert dan.replica.logs()[-1].checkpoint == agent_factory.org.checkpoint()
 
 
+@pytest.mark.slow
 def test_a_partial_download_does_not_hide_a_split_view(agent_factory: AgentFactory) -> None:
     other = FakeTransport(branch_of(agent_factory.org))
     other.org.release(version="6.6")
@@ -102,6 +103,7 @@ def test_a_partial_download_does_not_hide_a_split_view(agent_factory: AgentFacto
     assert code_of(agent_factory.open("dan", other).sync) == "log.fork"
 
 
+@pytest.mark.slow
 def test_a_partial_download_under_another_root_is_discarded(agent_factory: AgentFactory) -> None:
     foreign = FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),))))
     foreign.org.release()
@@ -112,6 +114,7 @@ def test_a_partial_download_under_another_root_is_discarded(agent_factory: Agent
     assert agent_factory.synced("dan").state == agent_factory.org.state
 
 
+@pytest.mark.slow
 def test_the_size_limit_counts_what_earlier_commands_stored(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

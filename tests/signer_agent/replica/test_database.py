@@ -14,6 +14,8 @@ from tests.harness.agents import AgentFactory, code_of
 from tests.harness.documents import rejection, sign
 from tests.harness.in_memory_org import ROLES
 
+pytestmark = pytest.mark.slow
+
 
 def running(statement: str) -> Callable[[Path], None]:
     def change(file: Path) -> None:

@@ -11,6 +11,7 @@ from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import key, secret
 
 
+@pytest.mark.slow
 def test_the_next_key_takes_over_once_the_policy_lists_it(agent_factory: AgentFactory) -> None:
     home, org = agent_factory.home("rita"), agent_factory.org
     settings = replace(home.read_settings(), next_key=str(home.directory / "next.key"))
@@ -30,6 +31,7 @@ def test_the_next_key_takes_over_once_the_policy_lists_it(agent_factory: AgentFa
 
 
 @pytest.mark.parametrize("is_swapped", [False, True])
+@pytest.mark.slow
 def test_a_key_that_lacks_the_listed_second_key_is_not_used(
     agent_factory: AgentFactory, *, is_swapped: bool
 ) -> None:

@@ -11,6 +11,8 @@ from tests.harness.agents import AgentFactory, code_of
 from tests.harness.documents import approval, rejection, sign
 from tests.harness.in_memory_org import ROLES
 
+pytestmark = pytest.mark.slow
+
 REASON = Attachment.of(b"looks good", salt=bytes(16))
 
 

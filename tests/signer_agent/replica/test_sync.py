@@ -18,6 +18,8 @@ from tests.harness.documents import DAY, need, sign
 from tests.harness.in_memory_org import ROOT, witnessed_log
 from tests.harness.keys import secret
 
+pytestmark = pytest.mark.slow
+
 ORIGIN = "log.acme.example/1"
 
 
