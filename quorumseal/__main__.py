@@ -7,7 +7,7 @@ import sys
 def main() -> None:
     """Run the command-line interface, and exit the process."""
     # msgspec imports typing_extensions if it is installed, and otherwise uses the standard library. That
-    # import would make ``verify`` about 9% slower, so the module is hidden while msgspec loads (ADR 32).
+    # import would make ``verify`` about 11% slower, so the module is hidden while msgspec loads (ADR 32).
     if "typing_extensions" not in sys.modules:
         sys.modules["typing_extensions"] = None  # type: ignore[assignment]
         import msgspec  # noqa: F401
