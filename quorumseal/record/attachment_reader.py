@@ -29,8 +29,6 @@ REVIEWER_SPECIFIC_WARNINGS: Final = frozenset(
     {"files-missing", "baseline-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}
 )
 """Warnings that honest reviewers can differ on, because they depend on the computer or the time of review."""
-WARNINGS_ABOUT_EXCEPTIONS: Final = frozenset({"waiver", "lift", "rejected-before"})
-"""Warnings about something that an audit reports from the log itself, and must not count a second time."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"
 UNREADABLE_TEXT: Final = "(this version cannot read the signed notes; upgrade Quorumseal)"
 

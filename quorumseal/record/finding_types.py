@@ -16,10 +16,17 @@ from quorumseal.record.severity import Severity
 
 MAX_FINDINGS: Final = 40
 MAX_DETAILS: Final = 3
+MAX_WARNING_DETAILS: Final = 16
+MAX_LISTED_FILES: Final = 2_000
 MAX_FINDING_CHARS: Final = 200
 MAX_FINDINGS_BYTES: Final = 256 << 10
 COLLEAGUE_WARNED: Final = "colleague-warned"
 """The code of the finding with which an approver acknowledges warnings that only other signers reported."""
+CANNOT_SHOW: Final = "cannot-show"
+NOT_INSPECTED: Final = "not-inspected"
+FILE_LISTS: Final = (CANNOT_SHOW, NOT_INSPECTED)
+"""The codes of the findings that name every file which the diff cannot show, and are therefore longer."""
+_TOO_MANY_TO_NAME: Final = "More files were not inspected than an approval can name"
 
 
 class Finding(JsonObject):
@@ -46,6 +53,26 @@ class Finding(JsonObject):
     def is_informational(self) -> bool:
         """Whether the finding is only informational, so that a screen may hide it to save space."""
         return not self.is_warning and self.severity is not Severity.UNKNOWN
+
+    @property
+    def max_details(self) -> int:
+        """How many details the finding can have when it is signed."""
+        return MAX_LISTED_FILES if self.code in FILE_LISTS else self._max_shown
+
+    @property
+    def _max_shown(self) -> int:
+        return MAX_WARNING_DETAILS if self.is_warning else MAX_DETAILS
+
+    @property
+    def excerpt(self) -> tuple[str, ...]:
+        """The details that a screen shows. Only a list of files can have more."""
+        return self.details[: self._max_shown]
+
+    @property
+    def more_text(self) -> str:
+        """A phrase that counts the details after the excerpt, or an empty string if there are none."""
+        count = len(self.details) - self._max_shown
+        return f"and {count:,} more" if count > 0 else ""
 
     def check(self) -> None:
         require(self.severity is not Severity.WAITING and self == _shorten(self), "format.malformed")
@@ -88,8 +115,18 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Deduplicate and truncate findings, and sort them with the most severe first, for display and signing.
 
     If there are more than ``MAX_FINDINGS``, the least severe are replaced with one finding that counts them.
+    If the attachment would be too large, the longest lists of details are cut.
     """
-    arranged = sorted(dict.fromkeys(map(_shorten, findings)), key=lambda finding: finding.severity.rank)
+    arranged = _limit_count(map(_shorten, findings))
+    limit = max((len(finding.details) for finding in arranged), default=0)
+    while limit > MAX_DETAILS and len(write_file(Findings(findings=arranged))) > MAX_FINDINGS_BYTES:
+        limit = max(limit // 2, MAX_DETAILS)
+        arranged = _limit_count([_shorten(finding, limit) for finding in arranged])
+    return arranged
+
+
+def _limit_count(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    arranged = sorted(dict.fromkeys(findings), key=lambda finding: finding.severity.rank)
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
     included, omitted = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
@@ -116,8 +153,11 @@ def read_findings(content: bytes) -> tuple[Finding, ...]:
     return read_file(content, Findings).findings
 
 
-def _shorten(finding: Finding) -> Finding:
-    details = tuple(map(_shorten_text, finding.details[:MAX_DETAILS]))
+def _shorten(finding: Finding, limit: int = MAX_LISTED_FILES) -> Finding:
+    details = tuple(map(_shorten_text, finding.details[: min(limit, finding.max_details)]))
+    if finding.code == NOT_INSPECTED and details != finding.details:
+        # Otherwise, an attacker could push a file off the end of the list without any warning.
+        return replace(finding, severity=Severity.WARNING, message=_TOO_MANY_TO_NAME, details=details)
     return replace(finding, message=_shorten_text(finding.message), details=details)
 
 

@@ -337,8 +337,10 @@ def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
     """Draw the local computer's findings exactly as ``write_findings`` would record them for signing."""
     for finding in arrange_findings(found):
         screen.say(finding.severity, visible(finding.message), indent=GAP)
-        for quote in finding.details:
+        for quote in finding.excerpt:
             screen.quote(_one_line(quote), indent=GAP * 2, max_lines=32)
+        if finding.more_text:
+            screen.add(finding.more_text, indent=GAP)
 
 
 def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: str | None) -> None:
@@ -364,8 +366,10 @@ def _draw_untrusted_finding(screen: Screen, finding: Finding, *, with_quotes: bo
         screen.say(finding.severity, finding.message, indent=GAP)
         return
     screen.quote(_one_line(finding.message), severity=finding.severity, max_lines=3)
-    for quote in finding.details if with_quotes else ():
+    for quote in finding.excerpt if with_quotes else ():
         screen.quote(GAP + _one_line(quote), indent=GAP * 2, max_lines=2)
+    if with_quotes and finding.more_text:
+        screen.add(finding.more_text, indent=GAP * 2)
 
 
 def _one_line(text: str) -> str:

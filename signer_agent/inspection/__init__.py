@@ -1,25 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Inspects the artifacts and evidence of a release, and reports signs of an attack to the approvers.
+"""Inspects the artifacts and evidence of a release, and reports what an approver should look at.
 
-Inspection never declares a release safe. A requester can run the same checks and adjust a malicious release
-until no sign is left, so the best possible result is that nothing known was found.
+Inspection never declares a release safe, and does not try to recognize malicious code. It makes a smaller
+promise, which it can keep (ADR 31):
+
+    Every file that differs from the previous release is listed. A change to a file in its format's table of
+    controlling files is always reported. Whatever the diff cannot show is named in the signed approval.
 
 Theory of operation
 ===================
 
-An approver cannot read a whole release, but can usually read what changed. Most supply-chain attacks add
-something that the previous release did not have, such as an install script, a dependency, or a line of
-obfuscated code. This package finds what a release adds, and reports those additions as *findings*. A finding
-has a stable code, a severity, one line of text, and quotes from the release. Critical findings and warnings
-must be accepted explicitly by the approver. The findings are signed together with the approver's decision.
+An approver cannot read a whole release, but can usually read what changed. This package reports its results
+as *findings*. A finding has a stable code, a severity, one line of text, and details that are quoted from the
+release. The approver must accept each warning, and must give a reason for accepting a critical finding. The
+findings are signed together with the approver's decision.
 
-An inspection has three stages: reading the artifacts, comparing them, and merging the findings. First, the
-readers in ``formats`` turn each artifact into an *inventory*: the name, size, digest, and mode of every file,
-plus the text of the few files that tell an installer what to run or download. Second, ``contents`` compares
-that inventory with the inventory of the *baseline*, using the knowledge of npm, pip, Java, and
-dpkg in ``installers``. Third, the findings are merged so that each code appears once, which
-prevents a flood of trivial findings from displacing an important one. Separately, ``evidence`` evaluates the
-reports that the requester attached, and ``diff`` shows the changed lines if the approver asks for them.
+An inspection has three stages. First, the readers in ``formats`` turn each artifact into an *inventory*,
+which has the name, size, digest, and mode of every file, and says whether a diff can show that file. Second,
+``contents`` compares that inventory with the inventory of the *baseline*. It names the changed files that the
+diff cannot show, and asks ``installers`` which of the files that control an installer have changed. Third,
+the findings are merged so that each code appears once, which prevents a flood of trivial findings from
+displacing an important one. Separately, ``evidence`` evaluates the reports that the requester attached, and
+``diff`` shows the changed lines if the approver asks for them.
 
 The baseline
 ------------
@@ -34,19 +36,14 @@ script critical. ``contents.without_baseline`` reassesses the other findings (AD
 Parser differentials
 --------------------
 
-Approvers see our description of an artifact, but users get whatever their installer extracts from it. An
-attacker who can make our description differ from the extracted files can get hidden code approved. One
-principle therefore governs all readers: whatever an installer could act on is either shown to the approver or
-reported as a critical finding. This principle leads to the following three rules for reading and comparing
-archives (ADR 31).
+Approvers see our list of an artifact's files, but users get whatever their installer extracts from it. An
+attacker who can make the two differ can get hidden code approved. Two rules prevent that.
 
 * An archive must have exactly one interpretation. A reader accepts only the subset of a format on which
   installers agree, accounts for every byte, and raises ``AmbiguousArchiveError`` for everything else. It
   never guesses which installer will be used. This is why we do not read with ``tarfile`` or ``zipfile``.
 * The comparison drops nothing that an installer uses. Names are compared as they are stored, apart from
   version numbers in top-level directories. Modes, owners, links, and empty directories are compared too.
-* Where a package can configure a tool, as with npm's ``publishConfig``, the harmless settings are listed, and
-  every other new setting is a critical finding.
 
 Process isolation
 -----------------

@@ -6,13 +6,14 @@ for each code. Other people read the signed text, so it must never say "you" or 
 """
 
 import json
+import re
 from collections.abc import Iterable
 from typing import Final
 from unicodedata import normalize
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.record.finding_types import MAX_DETAILS, MAX_FINDING_CHARS, Finding, unchecked
+from quorumseal.record.finding_types import FILE_LISTS, MAX_FINDING_CHARS, Finding, unchecked
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 
@@ -24,8 +25,9 @@ _ROOM_FOR_COUNTS: Final = 60
 
 
 def label_finding(finding: Finding, where: str) -> Finding:
-    """Return the finding with its details prefixed by ``where``, the name of an artifact."""
-    return replace(finding, details=tuple(f"{where}: {quote}" for quote in finding.details) or (where,))
+    """Return the finding with the name of an artifact before each of its details, except changed lines."""
+    details = (text if text.startswith(("+ ", "- ")) else f"{where}: {text}" for text in finding.details)
+    return replace(finding, details=tuple(details) or (where,))
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
@@ -40,19 +42,29 @@ def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def _merge(same_code: list[Finding]) -> Finding:
+    """Give each finding an equal share of the details, so that a long one cannot push out the others."""
     worst = same_code[0]
-    same_text = (finding for finding in same_code if finding.message == worst.message)
-    details = [*dict.fromkeys(quote for finding in same_text for quote in finding.details)]
+    groups = [*dict.fromkeys(finding.details for finding in same_code if finding.message == worst.message)]
+    total, limit = sum(map(len, groups)), worst.max_details
+    if worst.code in FILE_LISTS:  # ``arrange_findings`` has to notice if such a list does not fit.
+        limit = total
+    share = limit if total <= limit else max(limit // len(groups), 1)
+    details = [detail for group in groups for detail in group[:share]][:limit]
     others = len({finding.message for finding in same_code}) - 1
-    counts = f" ({MAX_DETAILS} of {len(details):,} shown)" if len(details) > MAX_DETAILS else ""
+    counts = f" ({len(details)} of {total:,} shown)" if len(details) < total else ""
     counts += f" ({count_text(others, 'similar finding')} not shown)" if others else ""
     message = worst.message[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.message
-    return replace(worst, message=_clean(message), details=tuple(map(_clean, details[:MAX_DETAILS])))
+    return replace(worst, message=_clean(message), details=tuple(map(_clean, details)))
 
 
 def _clean(text: str) -> str:
-    """Make text valid for a signed document. Whitespace is collapsed so that it cannot hide a command."""
-    return normalize("NFC", " ".join(text.split())[:_MAX_TEXT_CHARS].encode(errors="replace").decode())
+    """Make text valid for a signed document, and collapse padding that could push a command out of view.
+
+    Line breaks and other unusual whitespace stay recognizable, because they can end a comment.
+    """
+    text = re.sub(r"[ \t]+", " ", text).strip(" \r\n")
+    text = re.sub(r" ?\n[ \n]*", r" \\n ", text)
+    return normalize("NFC", text[:_MAX_TEXT_CHARS].encode(errors="replace").decode())
 
 
 def write_answer(findings: Iterable[Finding], **lists: Iterable[str]) -> bytes:

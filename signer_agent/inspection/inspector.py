@@ -32,7 +32,7 @@ def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
         findings += list_sandbox_findings()
         evaluation = evaluate_evidence(inputs, until=started + seconds / 2)
         findings += evaluation.findings
-        findings.extend(compare_release(inputs, evaluation.packages_with_scripts, until=started + seconds))
+        findings.extend(compare_release(inputs, until=started + seconds))
     except Exception as error:  # A malicious release may cause errors that we did not anticipate.
         findings.append(critical("not-compared", "Inspection failed with an error", [type(error).__name__]))
     arranged = arrange_findings(merge_findings(findings))

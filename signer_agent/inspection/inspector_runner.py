@@ -18,7 +18,6 @@ from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding, critica
 from signer_agent.inspection.child_process import run_worker
 
 MAX_INSPECTION_SECONDS: Final = 120.0
-MAX_INSPECTION_BYTES: Final = MAX_FINDINGS_BYTES
 INSPECTOR_FAILED: Final = "inspector-failed"
 INSPECTED_CHECKS: Final = frozenset({"tests", "vulnerabilities", "provenance"})
 """The checks that the inspector decides from evidence. Signers confirm all other checks themselves.
@@ -113,8 +112,8 @@ def inspect(inputs: InspectionInput, *, max_seconds: float = MAX_INSPECTION_SECO
     """Run the inspector, and return its result. A failure is reported in the result instead of raised."""
     request = json.dumps(inputs.to_json()).encode()
     try:
-        response = run_worker(_WORKER, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
-        return InspectionResult.read(FieldReader(read_json(response, max_bytes=MAX_INSPECTION_BYTES)))
+        response = run_worker(_WORKER, request, max_bytes=MAX_FINDINGS_BYTES, max_seconds=max_seconds)
+        return InspectionResult.read(FieldReader(read_json(response, max_bytes=MAX_FINDINGS_BYTES)))
     except QuorumsealError:
         message = "The files and evidence were not inspected because the inspector failed or timed out"
         return InspectionResult.unanswered(f"{message}. Try again, or reinstall Quorumseal")

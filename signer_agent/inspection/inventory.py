@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The inventory of an artifact: a description of its files that is sufficient to compare two releases.
 
-An inventory records names, sizes, digests, and modes. An inventory contains the text of only the files that
-tell an installer or the operating system what to run or download.
+An inventory records names, sizes, digests, and modes. It contains the text of only the controlling files
+(see ``installers``).
 """
 
 from bisect import bisect_right
@@ -29,6 +29,29 @@ class ArchiveFormat(StrEnum):
     """A single file that is not an archive in any of the other formats."""
 
 
+@unique
+class Obstacle(StrEnum):
+    """The reason why a diff cannot fully show a file. The values are shown to the approver."""
+
+    BINARY = "binary"
+    TOO_LARGE = "too large"
+    STRAY_BYTES = "has bytes that are not text"
+    LONG_LINES = "has very long lines"
+    ENCODING = "declares an encoding other than UTF-8"
+
+
+class Versions(Frozen, kw_only=False):
+    """The version of the previous release and that of the release under review, if they are known."""
+
+    old: str = ""
+    new: str = ""
+
+    def previous_name(self, name: str) -> str:
+        """Return the name that a file had in the previous release, if only the version in it has changed."""
+        old, new = self.old.removeprefix("v"), self.new.removeprefix("v")
+        return name.replace(new, old) if old[:1].isdigit() and new[:1].isdigit() else name
+
+
 class ContainedFile(Frozen):
     """A file inside an artifact."""
 
@@ -40,14 +63,11 @@ class ContainedFile(Frozen):
 
     The ID is computed only for a comparison with a source repository.
     """
-    is_program: bool = False
-    """Whether the file is machine code or bytecode, which a reviewer cannot read."""
+    obstacle: Obstacle | None = None
+    weight: int = 0
+    """How much of a diff's budget it takes to show every line of the file."""
     is_set_uid: bool = False
     """Whether the file runs with extra privileges, through setuid, setgid, or Linux capabilities."""
-    longest_line: int = 0
-    """The length of the longest line if the file is code and that line exceeds 1,000 bytes, or else 0."""
-    has_hidden_text: bool = False
-    """Whether the file is code that contains invisible characters or bidirectional text controls."""
     link: str = ""
     """The target of a symbolic link, or a description of a device or pipe.
 
@@ -58,6 +78,11 @@ class ContainedFile(Frozen):
 
     The value is empty if the archive stores no permissions.
     """
+
+    @property
+    def has_lines(self) -> bool:
+        """Whether a diff can show at least some lines of the file."""
+        return not self.link and self.obstacle not in (Obstacle.BINARY, Obstacle.TOO_LARGE)
 
     def has_contents_of(self, other: "ContainedFile") -> bool:
         """Return whether both files have the same bytes or the same link target."""
@@ -84,19 +109,15 @@ class Inventory(Frozen):
     top_directory: str = ""
     """The directory that contains everything else, if there is one."""
     texts: Mapping[str, str] = field(default_factory=dict)
-    """The text of the files that control what runs or is downloaded (see ``formats.file_collector``)."""
+    """The text of the controlling files, except those that are links or did not fit in the size limits."""
     addresses: frozenset[str] = frozenset()
     """The host names of the URLs in the artifact's code."""
-    abilities: frozenset[str] = frozenset()
-    """The capabilities of the code that attacks often rely on, such as starting other programs."""
     outside: tuple[str, ...] = ()
     """Files that would be written outside the directory into which the artifact is unpacked."""
     duplicates: tuple[str, ...] = ()
     """Names that several files share, so that the installed file depends on the installer."""
     misleading: tuple[str, ...] = ()
     """File names that contain invisible characters or bidirectional text controls."""
-    unread: tuple[str, ...] = ()
-    """Files that belong in ``texts`` but could not be read."""
     incomplete: str = ""
     """The reason why the artifact could not be read completely, or an empty string if it was."""
 

@@ -9,6 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import (
+    NOT_INSPECTED,
     Finding,
     Findings,
     arrange_findings,
@@ -35,7 +36,7 @@ def test_findings_are_deduplicated_and_sorted_by_severity() -> None:
 
 def test_overlong_finding_text_and_extra_quotes_are_truncated() -> None:
     [cut] = read_findings(
-        write_findings([replace(SCRIPT, message="x" * 201, details=("a\udc80", "b", "c", "d"))])
+        write_findings([replace(BUILT, message="x" * 201, details=("a\udc80", "b", "c", "d"))])
     )
     assert (cut.message, cut.details) == ("x" * 199 + "…", ("a?", "b", "c"))
 
@@ -63,8 +64,30 @@ def test_findings_over_the_limit_are_summarized_with_their_highest_severity(
 
 def test_the_largest_findings_can_be_read() -> None:
     text = "\x01" * 200
-    largest = [replace(finding, message=text, details=(text,) * 3) for finding in many(40, Severity.CRITICAL)]
+    largest = [replace(found, message=text, details=(text,) * 16) for found in many(40, Severity.CRITICAL)]
     assert len(read_findings(write_findings(largest))) == 40
+
+
+def test_a_list_of_files_is_signed_in_full_and_a_screen_shows_an_excerpt() -> None:
+    names = [f"{number}.so" for number in range(2_000)]
+    [signed] = read_findings(write_findings([unchecked(NOT_INSPECTED, "Not inspected", names)]))
+    assert (signed.severity, signed.details) == (Severity.UNKNOWN, tuple(names))
+    assert (signed.excerpt, signed.more_text) == (("0.so", "1.so", "2.so"), "and 1,997 more")
+    assert SCRIPT.more_text == ""
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param([f"{number}.so" for number in range(2_001)], id="too many names"),
+        pytest.param([f"{number:0190}.so" for number in range(2_000)], id="too many bytes"),
+        pytest.param(["x" * 201], id="a name that is too long"),
+    ],
+)
+def test_a_list_of_uninspected_files_that_has_to_be_cut_becomes_a_warning(names: list[str]) -> None:
+    [signed] = read_findings(write_findings([unchecked(NOT_INSPECTED, "Not inspected", names)]))
+    assert signed.severity is Severity.WARNING
+    assert signed.message == "More files were not inspected than an approval can name"
 
 
 @pytest.mark.parametrize(
@@ -73,7 +96,8 @@ def test_the_largest_findings_can_be_read() -> None:
         b"",
         write_file(Findings(findings=tuple(many(41, Severity.FACT)))),
         write_file(Findings(findings=(replace(SCRIPT, message="x" * 201),))),
-        write_file(Findings(findings=(replace(SCRIPT, details=("x",) * 4),))),
+        write_file(Findings(findings=(replace(BUILT, details=("x",) * 4),))),
+        write_file(Findings(findings=(replace(SCRIPT, details=("x",) * 17),))),
         write_file(Findings(findings=(replace(SCRIPT, severity=Severity.WAITING),))),
         write_file(Findings(findings=(replace(SCRIPT, code="all clear ✓"),))),
     ],

@@ -6,34 +6,35 @@ then reassesses the findings if this is a first release, or if the counterpart i
 """
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import Final
 
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.record.finding_types import Finding, fact, unchecked, warning
 from quorumseal.statements.image_file_split import images_in
+from signer_agent.inspection.contents.changed_files import ReleaseComparer
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
-from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
+from signer_agent.inspection.contents.sandboxed_reader import read_inventory
+from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
 from signer_agent.inspection.findings import NOT_ASSESSED, label_finding
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 from signer_agent.inspection.installers.npm import PUBLICATION
-from signer_agent.inspection.inventory import ArchiveFormat, Inventory
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
 
 _INDEXES: Final = ("npm:", "pypi:")
 
 
-def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
+def compare_release(inputs: InspectionInput, *, until: float) -> Iterator[Finding]:
     """Yield the findings for all files and container images of a release.
 
     Args:
         inputs: The release and its baseline.
-        scripted: The dependencies that have an install script, according to the evidence.
         until: The deadline, as a value of ``time.monotonic``.
     """
     cache, baseline = InventoryCache(inputs.memory), inputs.baseline
-    pairs = match_artifacts(inputs)
+    pairs, comparer = match_artifacts(inputs), make_comparer(inputs, until=until)
     yield NOT_ASSESSED
     if inputs.is_first:
         yield fact("baseline", f"This is the first release of {inputs.product} in the log")
@@ -43,10 +44,23 @@ def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until
     else:
         yield fact("baseline", f"The previous release is {baseline.version}")
     for artifact in _files_in(inputs.artifacts):
-        found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, scripted, until)
+        found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, comparer)
         for finding in found:
             yield label_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
+    paired = {file.name for file in pairs.values()}
+    if gone := [
+        file.name for file in _files_in(baseline.artifacts if baseline else ()) if file.name not in paired
+    ]:
+        yield fact("removed-artifact", "Files of the previous release that this release does not have", gone)
     yield from _report_images(inputs)
+
+
+def make_comparer(
+    inputs: InspectionInput, *, until: float, source: SourceFiles | None = None
+) -> ReleaseComparer:
+    """Return a comparer for the release, so that the review and the diff start from the same facts."""
+    versions = Versions(inputs.baseline.version if inputs.baseline else "", inputs.version)
+    return ReleaseComparer(versions, until=until, source=source, is_first=inputs.is_first)
 
 
 def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
@@ -58,16 +72,15 @@ def _compare_file(
     artifact: LocalFile,
     earlier: LocalFile | None,
     cache: InventoryCache,
-    scripted: Collection[str],
-    until: float,
+    comparer: ReleaseComparer,
 ) -> Iterator[Finding]:
-    new = _find_inventory(artifact, cache, until)
+    new = _find_inventory(artifact, cache, comparer.until)
     if new is None:
         return  # The agent's review already warns about release files that are not available locally.
-    old = _find_inventory(earlier, cache, until) if earlier else None
+    old = _find_inventory(earlier, cache, comparer.until) if earlier else None
     if inputs.baseline and earlier is None:
         yield warning("new-artifact", f"New release file that was not in version {inputs.baseline.version}")
-    found = compare_inventories(old, new, until=until, packages_with_scripts=scripted)
+    found, _ = comparer.compare(old, new)
     if inputs.baseline and earlier and old is None:
         message = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
         # For a file that is not an archive and has no warnings, a comparison would add little but its size.
@@ -137,9 +150,14 @@ def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
     left = [file for file in _files_in(inputs.artifacts) if file.name not in found]
     rest = [file for name, file in named.items() if name not in new]
     is_only_pair = len(left) == len(rest) == 1
-    if is_only_pair and PurePosixPath(left[0].name).suffix == PurePosixPath(rest[0].name).suffix:
+    if is_only_pair and _extension_of(left[0].name) == _extension_of(rest[0].name):
         found[left[0].name] = rest[0]
     return found
+
+
+def _extension_of(name: str) -> str:
+    """Return a file's extension. The last part of a version, as in ``widget1.2``, is not an extension."""
+    return re.sub(r"\.\d.*", "", PurePosixPath(name).suffix)
 
 
 def _by_unversioned_name(artifacts: Sequence[LocalFile], version: str) -> dict[str, LocalFile]:

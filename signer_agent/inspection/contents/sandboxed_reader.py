@@ -7,7 +7,7 @@ these functions return an incomplete result or a critical finding instead of rai
 
 import hashlib
 import os
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from io import BytesIO
 from math import ceil
@@ -21,7 +21,7 @@ from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.findings import read_answer, write_answer
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
 from signer_agent.inspection.formats.file_collector import FileSelection
-from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 from signer_agent.inspection.sandbox import run_sandboxed
 
 MAX_MEMORY_BYTES: Final = 256 << 20
@@ -98,23 +98,21 @@ def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float
 def compare_inventories(
     old: Inventory | None,
     new: Inventory,
+    versions: Versions,
     *,
     until: float,
     source: SourceFiles | None = None,
-    packages_with_scripts: Collection[str] = (),
 ) -> list[Finding]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
-    compare = partial(_compare, old, new, source, frozenset(packages_with_scripts))
+    compare = partial(_compare, old, new, versions, source)
     answer = run_sandboxed(
         compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
     )
     try:
-        return read_answer(answer)[0] or [UNFINISHED]
+        return read_answer(answer)[0]
     except ValueError:
         return [UNFINISHED]
 
 
-def _compare(
-    old: Inventory | None, new: Inventory, source: SourceFiles | None, scripted: Collection[str]
-) -> bytes:
-    return write_answer(find_changes(old, new, source=source, packages_with_scripts=scripted))
+def _compare(old: Inventory | None, new: Inventory, versions: Versions, source: SourceFiles | None) -> bytes:
+    return write_answer(find_changes(old, new, versions, source=source))

@@ -2,35 +2,30 @@
 """Compares an artifact with a Git commit, to detect code that was injected during the build or packaging."""
 
 import os
+import re
 import subprocess
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final, TypeAlias
 
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen
+from quorumseal.record.finding_types import Finding, fact, warning
+from quorumseal.terminal.formatting import count_text
+from signer_agent.inspection.formats.source_code import is_code
 from signer_agent.inspection.inventory import Inventory
 
 _MAX_GIT_SECONDS: Final = 60
 # The repository may be malicious, so Git must not run its commands, fetch objects, or apply replace refs.
 _GIT: Final = ("git", "-c", "core.fsmonitor=false", "-c", "protocol.allow=never")
 _ENVIRONMENT: Final = {"GIT_NO_LAZY_FETCH": "1", "GIT_NO_REPLACE_OBJECTS": "1", "GIT_TERMINAL_PROMPT": "0"}
-
+_BUILD_FILE: Final = re.compile(
+    r"configure|Makefile.*|setup\.py|build\.rs|meson\.build|CMakeLists\.txt"
+    r"|.+\.(?:m4|ac|am|cmake|mk|sh|gradle|targets|props)"
+)
 
 SourceFiles: TypeAlias = Mapping[str, str]
 """Maps the path of each file in a Git commit to its blob ID."""
-
-
-class SourceDifference(Frozen):
-    """Files of an artifact that its source repository does not have."""
-
-    different: tuple[str, ...] = ()
-    """Files whose contents differ from those of the file with the same name in the repository."""
-    missing: tuple[str, ...] = ()
-    """Files that are neither in the repository nor in the previous release."""
-    as_before: int = 0
-    """The number of files that are not in the repository but were in the previous release (build output)."""
 
 
 def read_source_files(source: str) -> SourceFiles:
@@ -65,23 +60,32 @@ def _run_git(directory: str, *arguments: str) -> str:
     return process.stdout.decode("utf-8", "replace")
 
 
-def compare_with_source(old: Inventory, new: Inventory, source: SourceFiles) -> SourceDifference:
-    """Return the files of ``new`` whose contents are nowhere in the repository.
+def compare_with_source(old: Inventory, new: Inventory, source: SourceFiles) -> Iterator[Finding]:
+    """Report the files of ``new`` whose contents are nowhere in the repository.
 
     A file's path in the repository may have extra leading directories, such as ``src/``.
     """
-    known = set(source.values())
-    paths = defaultdict[str, list[str]](list)
+    known, paths = set(source.values()), defaultdict[str, list[str]](list)
     for path in source:
         paths[path.rpartition("/")[2]].append(path)
-    different, missing, as_before = [], [], 0
-    for name, file in new.files.items():
-        if file.link or file.git_digest in known:
+    foreign = [name for name, file in new.files.items() if not file.link and file.git_digest not in known]
+    in_build, different, code = list[str](), list[str](), list[str]()
+    for name in foreign:
+        base_name = name.rpartition("/")[2]
+        runs_in_build = _BUILD_FILE.fullmatch(base_name)
+        if not (runs_in_build or is_code(name)):
             continue
-        if any(path == name or path.endswith(f"/{name}") for path in paths[name.rpartition("/")[2]]):
+        if any(path == name or path.endswith(f"/{name}") for path in paths[base_name]):
             different.append(name)
-        elif name in old.files:
-            as_before += 1
-        else:
-            missing.append(name)
-    return SourceDifference(different=tuple(different), missing=tuple(missing), as_before=as_before)
+        elif name not in old.files:
+            (in_build if runs_in_build else code).append(name)
+    for kind, text, names in (
+        ("foreign-build-file", "New build scripts that are not in the source repository", in_build),
+        ("differs-from-source", "Code that differs from the same file in the source repository", different),
+        ("not-in-source", "New code that is not in the source repository", code),
+    ):
+        if names:
+            yield warning(kind, text, names)
+    if others := len(foreign) - len(in_build + different + code):
+        text = f"{count_text(others, 'other file')} not in the source repository, presumably build output"
+        yield fact("built-files", text)

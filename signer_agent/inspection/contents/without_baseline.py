@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reassesses the findings of an artifact that was not compared with a previous version (ADR 42).
 
-Without a previous version, the rules in ``changes`` report all contents as new. That is misleading in two
-cases, each of which has a function here: in a product's first release, and if the previous release exists
-but its files are unavailable. Neither function lowers or removes a critical finding, so an attacker cannot
-get rid of one by withholding the previous release.
+Without a previous version, the rules report all contents as new. That is misleading in two cases, each of
+which has a function here: in a product's first release, and if the previous release exists but its files are
+unavailable. Neither function lowers or removes a critical finding, so an attacker cannot get rid of one by
+withholding the previous release.
 """
 
 import re
@@ -12,11 +12,16 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.record.finding_types import Finding, critical
+from quorumseal.record.finding_types import CANNOT_SHOW, Finding
 from quorumseal.record.severity import Severity
-from signer_agent.inspection.formats.source_code import STARTS_PROGRAMS
+from signer_agent.inspection.contents.changes import NEW_ADDRESS
+from signer_agent.inspection.installers.controlling_files import CONTROLLING_FILE
 
-_COMPARATIVE_WORDS: Final = re.compile(r"^(?:New or changed|New|Changed) |\bnow ")
+_COMPARATIVE_WORDS: Final = re.compile(r"^New (?:or (?:changed|previously readable) )?")
+_DEPENDENCY_FROM_ELSEWHERE: Final = re.compile(
+    r'\+ (?:Requires-Dist:[^;]*@|[a-z]{0,8}dependencies\b[^:]*: "(?!npm:)[^"]*[:/])', re.IGNORECASE
+)
+"""Matches a quoted line in which a dependency has a URL or a path instead of a version."""
 
 
 def reassess_first_release(findings: Sequence[Finding], names: Sequence[str]) -> Iterator[Finding]:
@@ -24,23 +29,24 @@ def reassess_first_release(findings: Sequence[Finding], names: Sequence[str]) ->
 
     Args:
         findings: The findings that result from treating all contents as new.
-        names: The names of the product and of its packages in the policy. A module or command counts as the
-            package's own only if it has one of these names, because any other could replace that of another
-            package. The requester chooses the artifact's name, so that name must not count.
+        names: The names of the product and of its packages in the policy. A module counts as the package's
+            own only if it has one of these names, because any other could replace that of another package.
+            The requester chooses the artifact's name, so that name must not count.
     """
     for finding in findings:
-        is_ordinary = all(_is_ordinary(finding.code, quote, names) for quote in finding.details)
-        if finding.severity is Severity.WARNING and finding.details and is_ordinary:
+        if finding.code in (CONTROLLING_FILE, CANNOT_SHOW):
+            finding = _without_comparison(finding)
+        if finding.severity is Severity.WARNING and _is_ordinary(finding, [*map(_fold, names)]):
             finding = replace(finding, severity=Severity.FACT)
         yield finding
 
 
-def _is_ordinary(code: str, quote: str, names: Sequence[str]) -> bool:
-    if code in ("new-module", "new-command"):
-        return _fold(quote.partition(".")[0] if code == "new-module" else quote) in map(_fold, names)
-    if code == "new-ability":
-        return quote == STARTS_PROGRAMS
-    return code in ("new-package", "new-entry-point", "new-address")
+def _is_ordinary(finding: Finding, names: Sequence[str]) -> bool:
+    if finding.code == "new-module":
+        return all(_fold(path.rpartition("/")[2].partition(".")[0]) in names for path in finding.details)
+    if finding.code == CONTROLLING_FILE:
+        return not any(map(_DEPENDENCY_FROM_ELSEWHERE.match, finding.details))
+    return finding.code in ("new-path", NEW_ADDRESS)
 
 
 def _fold(name: str) -> str:
@@ -52,20 +58,14 @@ def reassess_uncompared(findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the findings of an artifact whose previous version is unavailable, without calling anything new.
 
     The caller must add the warning ``baseline-missing``. It replaces the warnings that would only be true if
-    the contents were new. A warning that a comparison could have turned into a critical finding is critical.
+    the contents were new.
     """
-    for finding in findings:
-        message = _COMPARATIVE_WORDS.sub("", finding.message)
-        finding = replace(finding, message=message[:1].upper() + message[1:])
-        if finding.code == "minified" and (
-            names := [name for name in finding.details if ".min." not in name]
-        ):
-            yield critical("long-line", "Code has a very long line, which may hide obfuscated code", names)
-        elif finding.code == "other-registry":
-            yield replace(finding, severity=Severity.CRITICAL)
-        else:
-            yield (
-                replace(finding, severity=Severity.UNKNOWN)
-                if finding.severity is Severity.WARNING
-                else finding
-            )
+    for finding in map(_without_comparison, findings):
+        is_replaced = finding.severity is Severity.WARNING
+        yield replace(finding, severity=Severity.UNKNOWN) if is_replaced else finding
+
+
+def _without_comparison(finding: Finding) -> Finding:
+    message = _COMPARATIVE_WORDS.sub("", finding.message)
+    details = tuple(detail.removesuffix(" (new)") for detail in finding.details)
+    return replace(finding, message=message[:1].upper() + message[1:], details=details)

@@ -4,7 +4,7 @@
 The diff is computed from the packages themselves, so it shows what users will install even if the source
 repository shows something else.
 
-``packages`` finds the files that differ and compares their text, and ``warning_locations`` attaches each
+``packages`` reads the files that differ, passes their text to ``line_comparison``, and attaches each
 warning to the files and lines that caused it. The result is a ``ReleaseDiff`` (see ``model``), which
 ``screen`` renders for the terminal and ``html`` renders as a web page. ``worker`` is the child process that
 does all of this for an agent during a review.

@@ -11,11 +11,11 @@ from typing import Final
 
 from quorumseal.frozen import plain
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
+from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 from signer_agent.inspection.diff.model import CAVEAT, ChangedFile, DiffLine, ReleaseDiff, line_text
 from signer_agent.inspection.diff_display import DiffFormat
-from signer_agent.inspection.findings_screen import draw_unsigned_findings
 
 _GUTTER, _CONTINUATION = " │ ", " ┆ "
 _COLORS: Final = {"+": "94", "-": "2"}
@@ -28,12 +28,12 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
     screen = Screen(text, style)
     screen.say(change.severity, f"{visible(change.title)}: {change.summary}")
     screen.add(CAVEAT)
-    draw_unsigned_findings(screen, change.warnings)
+    draw_findings(screen, change.warnings)
     for file in change.files:
         screen.line()
         _draw_name(screen, file, style)
         for severity, message in file.remarks:
-            screen.say(severity, visible(message), indent=GAP)
+            screen.say(severity, visible(message, limit=len(message)), indent=GAP)
         for hunk in file.hunks:
             if hunk[0].number > 1:
                 text.write(style.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")

@@ -14,7 +14,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
-from signer_agent.inspection.contents.release_comparison import match_artifacts, reassess
+from signer_agent.inspection.contents.release_comparison import make_comparer, match_artifacts, reassess
 from signer_agent.inspection.contents.source_files import SourceFiles, read_source_files
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
@@ -25,15 +25,15 @@ from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 
 def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: float) -> ReleaseDiff:
     """Return the diff between a release and its baseline, with a warning for each unavailable artifact."""
-    builder, cache = DiffBuilder(source, until=until), InventoryCache(inputs.memory)
-    pairs = match_artifacts(inputs)
+    comparer, cache = make_comparer(inputs, until=until, source=source), InventoryCache(inputs.memory)
+    builder, pairs = DiffBuilder(comparer), match_artifacts(inputs)
 
     def open_package(file: LocalFile) -> Package | None:
         name = PurePosixPath(file.name).name
-        if file.path:
-            return Package.open(file.path, name, source, until)
         cached = cache.find(file.key)
-        return Package(name=name, inventory=cached, path=None) if cached else None
+        if file.path and (cached is None or source is not None):  # A cached inventory has no Git blob IDs.
+            return Package.open(file.path, name, comparer)
+        return Package(name=name, inventory=cached, path=file.path) if cached else None
 
     for artifact in inputs.artifacts:
         earlier = pairs.get(artifact.name)

@@ -22,11 +22,10 @@ _UNREADABLE: Final = warning("evidence-unreadable", "Reading the evidence took t
 
 
 class EvidenceEvaluation(Frozen):
-    """What the evidence shows: findings, passed checks, and the dependencies that have install scripts."""
+    """What the evidence shows: the findings, and the checks that passed."""
 
     findings: tuple[Finding, ...] = ()
     passed: frozenset[str] = frozenset()
-    packages_with_scripts: frozenset[str] = frozenset()
 
     @property
     def failed(self) -> frozenset[str]:
@@ -65,10 +64,7 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
             passed.add(PROVENANCE)
     elif PROVENANCE in inputs.checks:
         findings.append(warning("provenance-missing", "No signed build provenance is attached"))
-    scripted = frozenset(lists.get("scripted", ()))
-    return EvidenceEvaluation(
-        findings=tuple(findings), passed=frozenset(passed), packages_with_scripts=scripted
-    )
+    return EvidenceEvaluation(findings=tuple(findings), passed=frozenset(passed))
 
 
 def _load(files: Sequence[LocalFile]) -> dict[str, bytes | None]:

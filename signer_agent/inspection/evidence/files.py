@@ -43,7 +43,6 @@ def write_claims(
             for report in list_reports([file])
             if report.topic is EvidenceKind.PROVENANCE and report.is_signed
         },
-        scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
     )
 
 
@@ -83,8 +82,8 @@ def read_file(data: bytes) -> EvidenceReport:
 
 def _limit(report: EvidenceReport) -> EvidenceReport:
     """Truncate the lists that are only displayed, and reject a report whose other lists are too long."""
-    if max(len(report.about), len(report.packages_with_scripts)) > MAX_NAMES:
-        raise UnreadableEvidenceError(f"the report names more than {MAX_NAMES} files or packages")
+    if len(report.about) > MAX_NAMES:
+        raise UnreadableEvidenceError(f"the report names more than {MAX_NAMES} files")
     return replace(
         report,
         details=report.details[:MAX_DETAILS],

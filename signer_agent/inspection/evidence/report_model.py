@@ -62,8 +62,6 @@ class EvidenceReport(Frozen):
     """The vulnerabilities that the file declares harmless or fixed in this product."""
     is_signed: bool = False
     """Whether the file has a signature. The signature has not been verified at this point."""
-    packages_with_scripts: frozenset[str] = frozenset()
-    """The packages that have an install script, according to a lock file."""
     others: tuple["EvidenceReport", ...] = ()
     """The remaining reports, if the file contains several attestations."""
 

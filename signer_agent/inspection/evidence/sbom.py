@@ -63,19 +63,13 @@ def _read_digests(
 
 
 def read_npm_lock(document: JsonNode) -> EvidenceReport:
-    """Parse an npm lock file, and record which of its packages have an install script."""
+    """Parse an npm lock file, and count the packages that have an install script."""
     packages = {name: JsonNode(entry) for name, entry in document.part("packages").fields.items() if name}
-    scripted = {
-        package.text("name") or name.rpartition("node_modules/")[2]  # The path can be an alias.
-        for name, package in packages.items()
-        if package.fields.get("hasInstallScript") is True
-    }
+    scripted = sum(package.fields.get("hasInstallScript") is True for package in packages.values())
     report = _report_packages(len(packages))
     if not packages:
         return replace(report, text="no packages listed; the lock file may be from an older version of npm")
-    run = f"{len(scripted)} with an install script"
-    text = f"{count_text(len(packages), 'package')}, {run}"
-    return replace(report, text=text, packages_with_scripts=frozenset(scripted))
+    return replace(report, text=f"{count_text(len(packages), 'package')}, {scripted} with an install script")
 
 
 def _report_packages(packages: int, about: frozenset[str] = frozenset()) -> EvidenceReport:

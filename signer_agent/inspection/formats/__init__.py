@@ -8,6 +8,6 @@ therefore accept only the subset of each format on which installers agree, and r
 
 ``artifact`` detects the format and calls ``tar_archive``, ``zip_archive``, or ``debian_package``. Every
 reader gets its data through ``decompression``, which limits size and time, and passes each file to a
-``FileCollector``. The collector hashes the file, keeps its text if it is installation metadata, and scans it
+``FileCollector``. The collector hashes the file, asks ``plain_text`` whether a diff can show it, and scans it
 with ``source_code`` if it is code. Finally, ``installed_names`` determines the names that are compared.
 """

@@ -33,14 +33,14 @@ from signer_agent.inspection.formats.installed_names import (
     find_case_collisions,
     find_top_directory,
     find_wheel_collisions,
-    is_disguised_manifest,
     is_misleading,
-    without_version,
+    unpacked_name,
     without_wheel_version,
 )
 from signer_agent.inspection.formats.source_code import is_code
 from signer_agent.inspection.formats.tar_archive import BLOCK, is_tar, read_tar
 from signer_agent.inspection.formats.zip_archive import has_zip_at_end, read_zip
+from signer_agent.inspection.installers.tables import find_controlling_files
 from signer_agent.inspection.inventory import (
     DEFAULT_DIRECTORY_MODE,
     ArchiveFormat,
@@ -51,6 +51,8 @@ from signer_agent.inspection.inventory import (
 _ZIP_SUFFIXES: Final = (".whl", ".jar", ".zip", ".war", ".ear", ".aar", ".apk", ".nupkg", ".vsix", ".egg")
 _NPM_SUFFIXES: Final = (".tgz", ".tar.gz", ".tar")
 _PROGRAM_SUFFIXES: Final = ("", ".run", ".command")
+_TEXT_NAME: Final = re.compile(rb"[^\0-\x1f\xff]*\0*")
+"""Matches the name in an ordinary tar header, and not the header of any compression format."""
 _OTHER_ARCHIVES: Final = {
     b"\xed\xab\xee\xdb": "an RPM package",
     b"7z\xbc\xaf'\x1c": "a 7z archive",
@@ -86,7 +88,13 @@ def read_artifact(
     budget = ResourceBudget(size, seconds)
 
     def start(format_: ArchiveFormat) -> FileCollector:
-        return FileCollector(format_, budget, sought or FileSelection(), with_git_digests=with_git_digests)
+        return FileCollector(
+            format_,
+            budget,
+            sought or FileSelection(),
+            with_git_digests=with_git_digests,
+            may_have_top_directory=_may_have_top_directory(format_, name),
+        )
 
     def open_unpacked(*, single_stream: bool = False) -> Iterator[bytes]:
         return unpack(read_part(descriptor, 0, size), budget, single_stream=single_stream)
@@ -97,7 +105,7 @@ def read_artifact(
         _check_name_fits(name, head, open_unpacked())
         if _is_zip(head, name):
             collector = start(ArchiveFormat.ZIP)
-            read_zip(descriptor, size, collector)
+            read_zip(descriptor, size, collector, name.lower())
         elif head.startswith(DEB_MAGIC):
             collector = start(ArchiveFormat.DEBIAN)
             read_deb(descriptor, size, collector)
@@ -106,11 +114,11 @@ def read_artifact(
             read_tar(BoundedStream(open_unpacked(single_stream=True)), collector)
         elif has_zip_at_end(descriptor, size):
             collector = start(ArchiveFormat.ZIP)
-            read_zip(descriptor, size, collector)
+            read_zip(descriptor, size, collector, name.lower())
         else:
             _check_known(head)
             unpacked_size = sum(map(len, open_unpacked()))
-            collector.add_file(without_version(name), unpacked_size, open_unpacked())
+            collector.add_file(unpacked_name(name), unpacked_size, open_unpacked())
         # pip checks the end of a file first, so it would treat such a file as a zip.
         if collector.format is not ArchiveFormat.ZIP and has_zip_at_end(descriptor, size):
             raise AmbiguousArchiveError("the file is also a valid zip, so installers may see different files")
@@ -158,10 +166,19 @@ def _check_layout(collector: FileCollector, name: str, head: bytes) -> None:
         )
     if name.lower().endswith(_ZIP_SUFFIXES) and not head.startswith(b"PK"):
         raise AmbiguousArchiveError("a program precedes the zip data, so streaming readers find no files")
+    # pip and uv know compression formats that we do not, and choose one by the extension or by trying each.
+    if is_tar(head) and not _TEXT_NAME.fullmatch(head[:100]):
+        raise AmbiguousArchiveError("the start of the tar archive could also be read as compressed data")
     if collector.format is ArchiveFormat.ARCHIVE and not collector.has_dot_prefix:
         check_npm_layout(collector.files, find_top_directory(collector.files, collector.directories))
     if _is_wheel(collector, name):
-        check_wheel_layout(collector.files)
+        check_wheel_layout([*collector.files, *collector.directories])
+
+
+def _may_have_top_directory(format_: ArchiveFormat, name: str) -> bool:
+    return format_ is ArchiveFormat.ARCHIVE or (
+        format_ is ArchiveFormat.ZIP and name.lower().endswith(".zip")
+    )
 
 
 def _is_wheel(collector: FileCollector, name: str) -> bool:
@@ -181,9 +198,7 @@ def _check_known(head: bytes) -> None:
 
 def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
     """Build the inventory from the collected files, using the names that they have after installation."""
-    has_top_directory = collector.format is ArchiveFormat.ARCHIVE or (
-        collector.format is ArchiveFormat.ZIP and file_name.lower().endswith(".zip")
-    )
+    has_top_directory = _may_have_top_directory(collector.format, file_name)
     top_directory = find_top_directory(collector.files, collector.directories) if has_top_directory else ""
     is_wheel = _is_wheel(collector, file_name)
 
@@ -196,21 +211,27 @@ def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
 
     names = {name: rename(name) for name in collector.files}
     files = {names[name]: file for name, file in collector.files.items()}
-    texts = {names[name]: text for name, text in collector.texts.items()}
+    controlling = find_controlling_files(Inventory(format=collector.format, files=files))
+    texts = {names[name]: text for name, text in collector.texts.items() if names[name] in controlling}
     entries = sorted([*collector.files, *filter(None, collector.directories)])
     directories = {
         rename(name): mode
         for name, mode in collector.directories.items()
         if mode not in ("", DEFAULT_DIRECTORY_MODE) or not has_contents(name, entries)
     }
+    # The diff lists a directory that was renamed above, unless the artifact's own name already shows it.
+    for part in {old.partition("/")[0] for old, new in names.items() if old != new} - {"package"}:
+        if re.sub(r"\.(dist-info|data)\Z", "", part) not in file_name:
+            directories[f"../{part}" if top_directory else part] = DEFAULT_DIRECTORY_MODE
     collisions = find_wheel_collisions(collector.files) if is_wheel else ()
     duplicates = {*map(rename, collector.duplicates), *collisions}
     is_npm = collector.format is ArchiveFormat.ARCHIVE and "package.json" in files
-    duplicates |= find_case_collisions(files, [*texts, *filter(is_code, files)] if is_npm else texts)
+    duplicates |= find_case_collisions(
+        files, [*controlling, *filter(is_code, files)] if is_npm else controlling
+    )
     # The removed top-level directory is checked too. A newline in its name could prevent the patterns for
     # file names from matching.
     misleading = {new if is_misleading(new) else old for old, new in names.items() if is_misleading(old)}
-    unread = {*(names.get(name, name) for name in collector.unread), *filter(is_disguised_manifest, files)}
     return Inventory(
         format=collector.format,
         files=files,
@@ -218,10 +239,8 @@ def _name_as_installed(collector: FileCollector, file_name: str) -> Inventory:
         top_directory=f"./{top_directory}" if collector.has_dot_prefix else top_directory,
         texts=texts,
         addresses=frozenset(collector.addresses),
-        abilities=frozenset(collector.abilities),
         outside=tuple(sorted(collector.outside)),
         duplicates=tuple(sorted(duplicates)),
         misleading=tuple(sorted(misleading)),
-        unread=tuple(sorted(unread)),
         incomplete=collector.incomplete,
     )

@@ -2,11 +2,11 @@
 """Reads Debian packages.
 
 Control files, including the scripts that dpkg runs, are listed under ``DEBIAN/``. All other files are listed
-under the paths where dpkg installs them.
+under the paths where dpkg installs them. A member that dpkg ignores is listed under ``../``.
 """
 
 import re
-from itertools import dropwhile
+from collections.abc import Iterator
 from posixpath import dirname, join, normpath
 from typing import Final
 
@@ -19,8 +19,9 @@ from signer_agent.inspection.formats.decompression import (
     read_part,
     unpack,
 )
-from signer_agent.inspection.formats.file_collector import FileCollector
+from signer_agent.inspection.formats.file_collector import FileCollector, has_detour
 from signer_agent.inspection.formats.tar_archive import CONTROL_DIRECTORY, read_tar
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory, has_contents
 
 MAGIC: Final = b"!<arch>\n"
 _HEADER_BYTES: Final = 60
@@ -42,16 +43,20 @@ def read_deb(descriptor: int, size: int, collector: FileCollector) -> None:
             raise UnreadableArtifactError("the package is corrupt")
         name, start = header[:16].decode("ascii", "replace").strip(" /"), at + _HEADER_BYTES
         at = start + int(length) + int(length) % 2
-        if name.startswith("_"):
-            continue  # dpkg ignores these members, which are used for signatures, for example.
+        data = read_part(descriptor, start, int(length))
+        if name.startswith("_"):  # dpkg ignores these members, which are used for signatures, for example.
+            collector.add_file(f"../{name}", int(length), data)
+            continue
         # dpkg selects the decompressor by the member's name, so the name must match the contents.
         compression = find_compression(pread(descriptor, _HEADER_BYTES, start))
         if not expected or name != expected[0] + compression:
             raise AmbiguousArchiveError("the package has a member that does not belong in a Debian package")
         if expected.pop(0) != "debian-binary":
             below = f"{CONTROL_DIRECTORY}/" if name.startswith("control") else ""
-            part = unpack(read_part(descriptor, start, int(length)), collector.budget, single_stream=True)
+            part = unpack(data, collector.budget, single_stream=True)
             read_tar(BoundedStream(part), collector, below=below)
+        elif next(data, b"") != b"2.0\n":
+            raise UnreadableArtifactError("the package has an unknown version of the Debian format")
     if expected:
         raise UnreadableArtifactError("the package is truncated")
     # dpkg moves NAME.dpkg-new and NAME.dpkg-tmp to NAME, even if a package installed them.
@@ -68,6 +73,20 @@ def _reaches_database(name: str, link: str) -> bool:
     if not link:
         return _DATABASE.search(f"/{name}/") is not None
     target = normpath(join("/", dirname(name), link)) + "/"
-    # A ".." after a named directory can lead anywhere, because that directory may itself be a link.
-    has_detour = ".." in dropwhile(lambda part: part in ("", ".", ".."), link.split("/"))
-    return bool(has_detour or _TOWARDS_DATABASE.search(target) or _DATABASE.search(f"/{name}/{target}"))
+    return bool(has_detour(link) or _TOWARDS_DATABASE.search(target) or _DATABASE.search(f"/{name}/{target}"))
+
+
+def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
+    """Yield the links of the previous release that dpkg keeps during an upgrade, instead of replacing them.
+
+    dpkg keeps a link where the new release has a directory or a conffile. dpkg then writes the new files to
+    the link's target, which is not the location that the diff shows.
+    """
+    if new.format is not ArchiveFormat.DEBIAN:
+        return
+    entries, conffiles = sorted([*new.files, *new.directories]), new.texts.get("DEBIAN/conffiles", "")
+    for name, file in old.files.items():
+        if file.link:
+            is_conffile = name in new.files and new.files[name].link != file.link and name in conffiles
+            if is_conffile or name in new.directories or has_contents(name, entries):
+                yield f"{name} -> {file.link}"

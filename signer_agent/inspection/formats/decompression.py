@@ -18,8 +18,11 @@ MAX_FILES: Final = 100_000
 MAX_NAME_CHARS: Final = 4096
 MAX_NAMES_BYTES: Final = 12 << 20
 MAX_TEXT_BYTES: Final = 1 << 20
-MAX_TEXTS_BYTES: Final = 8 << 20
-"""The limit for the retained text of all files together. ``MAX_TEXT_BYTES`` is the limit for one file."""
+MAX_TEXTS_BYTES: Final = 4 << 20
+"""The limit for the retained text of all npm manifests, and separately for that of all other files.
+
+``MAX_TEXT_BYTES`` is the limit for one file.
+"""
 MAX_UNPACKED_BYTES: Final = 256 << 20
 """The base limit for all decompressed data. ``MAX_UNPACKED_TIMES`` times the artifact's size is added."""
 MAX_UNPACKED_TIMES: Final = 30
@@ -51,7 +54,8 @@ class ResourceBudget:
 
     def __init__(self, packed_bytes: int, seconds: float) -> None:
         self._until = time.process_time() + seconds
-        self._files, self._name_bytes, self._text_bytes = MAX_FILES, MAX_NAMES_BYTES, MAX_TEXTS_BYTES
+        self._files, self._name_bytes = MAX_FILES, MAX_NAMES_BYTES
+        self._text_bytes = {True: MAX_TEXTS_BYTES, False: MAX_TEXTS_BYTES}
         self._bytes = self._max_bytes = MAX_UNPACKED_BYTES + MAX_UNPACKED_TIMES * packed_bytes
 
     def spend(self, count: int) -> None:
@@ -71,11 +75,11 @@ class ResourceBudget:
         if self._name_bytes < 0 or len(text) > MAX_NAME_CHARS:
             raise UnreadableArtifactError("the file names in the archive are too long")
 
-    def has_room_for_text(self, size: int) -> bool:
+    def has_room_for_text(self, size: int, *, is_manifest: bool) -> bool:
         """Reserve ``size`` bytes for retaining the text of a file, and return whether they were available."""
-        if size > min(MAX_TEXT_BYTES, self._text_bytes):
+        if size > min(MAX_TEXT_BYTES, self._text_bytes[is_manifest]):
             return False
-        self._text_bytes -= size
+        self._text_bytes[is_manifest] -= size
         return True
 
     def spend_file(self) -> None:

@@ -3,8 +3,8 @@
 
 Every name that is shortened could hide a move: the diff would show a file as unchanged although the installer
 now puts it somewhere else, or nowhere. Names therefore omit only a directory that contains the whole archive,
-and the version in a wheel's own ``.dist-info`` and ``.data`` directories. The name of the omitted top-level
-directory is compared separately.
+and the version in a wheel's own ``.dist-info`` and ``.data`` directories. The approver still sees an omitted
+part, either in the artifact's own name or in the diff.
 """
 
 import re
@@ -17,15 +17,11 @@ from signer_agent.inspection.formats.decompression import AmbiguousArchiveError
 
 _WHEEL_DIRECTORY: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
 _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)
-_INSTALL_MANIFEST: Final = re.compile(
-    r"(?:(?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/)?"
-    r"(package\.json|binding\.gyp|setup\.py|setup\.cfg|pyproject\.toml)"
-)
 _WHEEL_SCHEME: Final = re.compile(r"(?:[^/]*\.data/(purelib|platlib|scripts|headers|data)/)?(.*)", re.DOTALL)
 _SCHEME_DIRECTORIES: Final = {"scripts": "bin/", "headers": "headers/"}
 _PLAIN_DATA_DIRECTORIES: Final = ("share/", "etc/")
 """No installation scheme puts libraries, scripts, or headers below these directories of an environment."""
-_VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
+_VERSION: Final = re.compile(r"(?i)\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
     "[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\U000e0000-\U000e0fff"
@@ -95,12 +91,6 @@ def find_case_collisions(names: Iterable[str], deciding: Iterable[str]) -> set[s
     return {name for name in names if wanted.get(_fold(name), name) != name}
 
 
-def is_disguised_manifest(name: str) -> bool:
-    """Return whether only a case-insensitive file system would make an installer read or run this file."""
-    match = _INSTALL_MANIFEST.fullmatch(_fold(name))
-    return match is not None and not name.endswith(match[1])
-
-
 def _fold(name: str) -> str:
     return name.lower() if name.isascii() else normalize("NFC", normalize("NFC", name).casefold())
 
@@ -110,7 +100,13 @@ def is_misleading(name: str) -> bool:
     return _MISLEADING.search(name) is not None
 
 
-def without_version(file_name: str) -> str:
-    """Remove the version and any compression extension from the name of an artifact that is a single file."""
+def find_version(file_name: str) -> str:
+    """Return the version in an artifact's file name, or an empty string if it seems to have none."""
+    found = _VERSION.search(file_name)
+    return found[0] if found else ""
+
+
+def unpacked_name(file_name: str) -> str:
+    """Remove any compression extension from the name of an artifact that is a single file."""
     name = file_name.encode(errors="backslashreplace").decode()  # A file name may not be valid UTF-8.
-    return _VERSION.sub("", re.sub(r"\.(gz|bz2|xz|zst)$", "", name)) or name
+    return re.sub(r"\.(gz|bz2|xz|zst)$", "", name) or name

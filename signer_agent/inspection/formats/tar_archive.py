@@ -6,6 +6,9 @@ that approvers never see. For example, npm skips a header that it considers inva
 file's contents as more headers, whereas Python stops reading at that point. Python's ``tarfile`` is also
 unsuitable for untrusted input: it keeps every header in memory, follows offsets backward, and takes 30
 seconds for a million files.
+
+An installer that we have not studied may still lose its place in an archive. The bytes that no diff shows,
+which are the padding and the extended headers, therefore must never be able to pass for a header.
 """
 
 import hashlib
@@ -33,6 +36,7 @@ _FILES, _HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY = (b"0", b"\0"), b"1", b"2", b"5"
 _DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
 _PAX, _PAX_FOR_ALL = b"x", b"g"
+_EXTENDED: Final = (*_LONG_NAMES, _PAX, _PAX_FOR_ALL)
 _HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s32s32s8s8s155s12s")
 _POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
 _NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
@@ -56,7 +60,7 @@ _ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
 """Matches extended attributes and file flags, except the metadata that macOS attaches to most files."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
-_ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
+_ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:)")
 _AMBIGUOUS_ENTRY: Final = "the archive has an entry that installers interpret differently"
 
 
@@ -147,13 +151,12 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
     """Add all entries of a tar to the collector. ``below`` is a directory prefix to add to their names."""
     begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
     for entry in read_entries(stream):
-        name = collector.read_name(entry.name)
+        name, mode = collector.read_name(entry.name), entry.describe_mode(with_owner=collector.in_system)
+        collector.budget.spend_name(mode)
         if collector.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
             raise AmbiguousArchiveError("the package installs files that would be mistaken for control files")
         if entry.is_directory:
-            collector.add_directory(
-                (below + name).rstrip("/"), entry.describe_mode(with_owner=collector.in_system)
-            )
+            collector.add_directory((below + name).rstrip("/"), mode)
             continue
         if not name:
             _check_unambiguous(collector.outside)  # Only a directory can be named ".".
@@ -167,7 +170,7 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
                 short_names.append(entry.short_name)
-        add_entry(stream, collector, entry, below + name, below=below)
+        add_entry(stream, collector, entry, below + name, mode, below)
     _check_short_names(short_names, npm_names)
     collector.check_tree()
 
@@ -191,11 +194,9 @@ def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
 
 
 def add_entry(
-    stream: BoundedStream, collector: FileCollector, entry: TarEntry, name: str, *, below: str = ""
+    stream: BoundedStream, collector: FileCollector, entry: TarEntry, name: str, mode: str, below: str
 ) -> None:
     """Add one file, link, or device to the collector. The caller must already have validated ``name``."""
-    mode = entry.describe_mode(with_owner=collector.in_system)
-    collector.budget.spend_name(mode)
     if entry.is_file:
         data = stream.read_parts(entry.size)
         collector.add_file(name, entry.size, data, runs_as_owner=entry.runs_as_owner, mode=mode)
@@ -212,7 +213,7 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
     extended, kinds = dict[bytes, bytes](), b""
     while any(block := stream.read(BLOCK)):
         header = _read_header(block)
-        if header.kind not in (*_LONG_NAMES, _PAX, _PAX_FOR_ALL):
+        if header.kind not in _EXTENDED:
             yield from _yield_and_skip(stream, _read_entry(header, extended, is_pax=kinds == _PAX))
             extended, kinds = {}, b""
             continue
@@ -231,11 +232,11 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
 
 
 def _yield_and_skip(stream: BoundedStream, entry: TarEntry) -> Iterator[TarEntry]:
-    before = stream.position
+    end = stream.position + entry.size
     yield entry
-    end = before + -(-entry.size // BLOCK) * BLOCK
     for _ in stream.read_parts(end - stream.position):
         pass
+    _check_unambiguous(not b"".join(stream.read_parts(-entry.size % BLOCK)).strip(b"\0"))
 
 
 def _read_header(block: bytes) -> TarEntry:
@@ -248,6 +249,8 @@ def _read_header(block: bytes) -> TarEntry:
     name, mode, user_id, group_id, size, time, _, kind, link, form = fields[:10]
     user, group, major, minor, prefix, rest = fields[10:]
     _number(time)
+    _check_unambiguous(size.isascii())  # pnpm does not understand a binary size, and skips no data.
+    _check_unambiguous(form != _OLDEST or kind not in _EXTENDED)
     ids = (b"%d" % _number(user_id), b"%d" % _number(group_id))
     owner = (*ids, user.partition(b"\0")[0], group.partition(b"\0")[0])
     if form == _POSIX:
@@ -304,6 +307,7 @@ def _read_padded(stream: BoundedStream, size: int) -> bytes:
     if len(data) < size:
         raise UnreadableArtifactError("the archive is truncated")
     _check_unambiguous(size and not any(data[size:]))  # Python would parse the padding as additional records.
+    _check_unambiguous(not any(is_tar(data[at : at + BLOCK]) for at in range(0, size, BLOCK)))
     return data[:size]
 
 
@@ -321,6 +325,8 @@ def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
         key, _, value = record[:-1].partition(b"=")
         _check_unambiguous(_RECORD.fullmatch(record) and key not in parsed)
         parsed[key] = value
+    # Older versions of uv stop at a newline in a value, and then use the names in the basic header.
+    _check_unambiguous(data.count(b"\n") == len(parsed) or parsed.keys().isdisjoint(_LONG_NAMES.values()))
     return parsed
 
 

@@ -23,6 +23,7 @@ import re
 import stat
 import struct
 from collections.abc import Iterator
+from itertools import chain, pairwise
 from typing import Final
 from zlib import crc32
 
@@ -42,7 +43,8 @@ _LOCATOR_64: Final = struct.Struct("<4sLQL")
 _LISTED: Final = struct.Struct("<4s6H3L5H2L")
 _LOCAL: Final = struct.Struct("<4s5H3L2H")
 _SIGNATURE: Final = re.compile(rb"PK(?:\x01\x02|\x03\x04|\x05\x06|\x06[\x06\x07]|\x07\x08)")
-_MAX_COMMENT_BYTES: Final = 0xFFFF
+_END_SEARCH_BYTES: Final = 128 << 10
+"""This is twice the longest comment, because readers disagree on how far back the end record can be."""
 _MAX_LIST_BYTES: Final = 24 << 20
 _SIGNING_BLOCK_END: Final = struct.Struct("<Q16s")
 _MAX_SIGNING_BLOCK_BYTES: Final = 1 << 20
@@ -54,9 +56,14 @@ _MAX_VERSION_NEEDED: Final = 46
 """unzip skips a file that needs a later version of the format."""
 _UNIX: Final = 3
 _DOS_LABEL_OR_DIRECTORY: Final = 0x18
-_ZIP_64, _UNICODE_NAME, _PADDING = 0x0001, 0x7075, 0x0000
-_HARMLESS_EXTRA_FIELDS: Final = {0x000A, 0x5455, 0x5855, 0x7855, 0x7875, 0x6375, 0xCAFE, 0xD935, 0xA220}
-"""Timestamps, user IDs (which no installer restores), a Unicode comment, the jar marker, and alignment."""
+_ZIP_64, _UNICODE_NAME = 0x0001, 0x7075
+_HARMLESS_EXTRA_FIELD: Final = re.compile(
+    rb"""\x0a\0.. \0{4}\x01\0\x18\0.{24} | UT.. (?:[\0-\x07].{4}|[\x03\x05\x06].{8}|\x07.{12})  # Timestamps
+    | U[Xx].. (?:.{4}){0,3} | ux.. \x01.{2,18}  # User IDs, which no installer restores
+    | (?:\0\0|\xfe\xca|\x35\xd9|\x20\xa2).. .{0,4}\0*  # The jar marker, and alignment""",
+    re.VERBOSE | re.DOTALL,
+)
+"""Matches a whole field. If one is malformed, some versions of uv search the file for another archive."""
 _PROGRAM_IN_FRONT: Final = "program in front of the zip"
 _DISAGREE: Final = "the zip's central directory and its other records disagree"
 
@@ -110,30 +117,32 @@ def _check_agreement(agrees: object) -> None:
         raise AmbiguousArchiveError(_DISAGREE)
 
 
-def find_end(descriptor: int, size: int) -> int:
-    """Return the offset of the zip's end-of-central-directory record, or -1 if there is none."""
-    start = max(0, size - _END.size - _MAX_COMMENT_BYTES)
-    tail = pread(descriptor, size - start, start)
+def _list_ends(descriptor: int, size: int) -> list[int]:
+    """Return every offset at which some reader could find an end-of-central-directory record."""
+    start = max(0, size - _END_SEARCH_BYTES)
     # Exclude the fields of a final record from the search, because they may contain the signature by chance.
-    index = tail.rfind(b"PK\5\6", 0, max(0, len(tail) - _END.size + 4))
-    return start + index if index >= 0 else -1
+    tail = pread(descriptor, size - start, start)[: 4 - _END.size]
+    return [start + found.start() for found in re.finditer(b"PK\5\6", tail)]
 
 
 def has_zip_at_end(descriptor: int, size: int) -> bool:
-    """Return whether Python would find a zip at the end of a file, regardless of how the file begins."""
-    at = find_end(descriptor, size)
-    if at < 0:
-        return False
-    length = _END.unpack(pread(descriptor, _END.size, at))[5]
-    begins = pread(descriptor, 4, at - length) if length <= at else b""
-    return begins == b"PK\1\2" or pread(descriptor, 4, max(0, at - _LOCATOR_64.size)) == b"PK\6\7"
+    """Return whether Python or Java could find a zip at the end of a file, however the file begins."""
+    for at in _list_ends(descriptor, size):
+        length = _END.unpack(pread(descriptor, _END.size, at))[5]
+        begins = pread(descriptor, 4, at - length) if length <= at else b""
+        if begins == b"PK\1\2" or pread(descriptor, 4, max(0, at - _LOCATOR_64.size)) == b"PK\6\7":
+            return True
+    return False
 
 
-def read_zip(descriptor: int, size: int, collector: FileCollector) -> None:
+def read_zip(descriptor: int, size: int, collector: FileCollector, file_name: str) -> None:
     """Validate the structure of a zip, and add all of its files and directories to the collector."""
     directory = _find_directory(descriptor, size)
     members = sorted(_list_members(descriptor, directory), key=lambda member: member.start)
-    files_end, padding = _find_signing_block(descriptor, directory.start)
+    if file_name.endswith(".whl"):
+        _check_no_other_end(read_part(descriptor, 0, directory.start + directory.length))
+    end = directory.start
+    files_end, padding = _find_signing_block(descriptor, end) if file_name.endswith(".apk") else (end, 0)
     position = members[0].start if members else files_end
     _add_program_in_front(descriptor, position, collector)
     for member in members:
@@ -142,6 +151,12 @@ def read_zip(descriptor: int, size: int, collector: FileCollector) -> None:
         _add_member(member, _read_data(descriptor, member, data_start, collector), collector)
     _check_agreement(files_end - padding <= position <= files_end)
     collector.check_tree()
+
+
+def _check_no_other_end(chunks: Iterator[bytes]) -> None:
+    """Reject a wheel with another zip anywhere in it, which uv installs if it dislikes the real directory."""
+    for before, data in pairwise(chain([b""], chunks)):
+        _check_agreement(not re.search(rb"(?s)PK(?:\x05\x06(..)\1|\x06\x07.{16}PK\x05)", before[-24:] + data))
 
 
 def _find_signing_block(descriptor: int, end: int) -> tuple[int, int]:
@@ -212,7 +227,7 @@ def _charge_budget(chunks: Iterator[bytes], collector: FileCollector) -> Iterato
 
 def _find_directory(descriptor: int, size: int) -> _Directory:
     """Return the one central directory that all end records describe."""
-    end = find_end(descriptor, size)
+    end = max(_list_ends(descriptor, size), default=-1)
     if end < 0:
         raise UnreadableArtifactError("the archive is truncated")
     record = pread(descriptor, size - end, end)
@@ -251,8 +266,8 @@ def _list_members(descriptor: int, directory: _Directory) -> Iterator[ZipMember]
         raw_name, extra_end = listed[at + _LISTED.size : name_end], name_end + extra_length
         at = extra_end + comment_length
         _check_supported(version, flags, method)
-        _check_agreement(not disk and not _SIGNATURE.search(listed, extra_end, at))
-        zip64 = _read_extra_fields(listed[name_end:extra_end], raw_name)
+        _check_agreement(not disk and not _SIGNATURE.search(listed, name_end - name_length, at))
+        zip64 = _read_extra_fields(listed[name_end:extra_end], raw_name, padding=b"")
         size, packed_size, start = _widen((size, packed_size, start), zip64)
         yield ZipMember(
             raw_name=raw_name,
@@ -274,22 +289,24 @@ def _check_supported(version: int, flags: int, method: int) -> None:
         raise AmbiguousArchiveError("a file in the archive is encrypted or uses an uncommon zip feature")
 
 
-def _read_extra_fields(extra: bytes, raw_name: bytes) -> bytes | None:
-    """Return the zip64 field if there is one, and reject any field that could change a name or a mode."""
-    zip64, at, end = None, 0, len(extra.rstrip(b"\0"))  # Android's zipalign pads with zeros.
+def _read_extra_fields(extra: bytes, raw_name: bytes, *, padding: bytes) -> bytes | None:
+    """Return the zip64 field if there is one, and reject any field that is not known to be harmless."""
+    _check_agreement(not _SIGNATURE.search(extra))
+    zip64, at, end = None, 0, len(extra.rstrip(padding))
     while at < end:
         _check_agreement(at + 4 <= len(extra))
         kind, length = struct.unpack_from("<2H", extra, at)
-        data, at = extra[at + 4 : at + 4 + length], at + 4 + length
+        start, at = at, at + 4 + length
+        data = extra[start + 4 : at]
         _check_agreement(at <= len(extra))
         if kind == _ZIP_64:
-            _check_agreement(zip64 is None)
+            _check_agreement(zip64 is None and length <= struct.calcsize("<3QL"))
             zip64 = data
-        elif kind == _UNICODE_NAME:
-            if data[5:] != raw_name:  # Python uses this name since version 3.12.
+        elif kind == _UNICODE_NAME:  # Python uses this name since version 3.12.
+            if data != b"\1" + crc32(raw_name).to_bytes(4, "little") + raw_name:
                 raise AmbiguousArchiveError("the archive has two names for one file")
-        elif kind != _PADDING and kind not in _HARMLESS_EXTRA_FIELDS:
-            raise AmbiguousArchiveError(f"the archive has an unknown extra field, {kind:#06x}")
+        elif not _HARMLESS_EXTRA_FIELD.fullmatch(extra, start, at):
+            raise AmbiguousArchiveError(f"the archive has an unknown or malformed extra field, {kind:#06x}")
     return zip64
 
 
@@ -326,7 +343,8 @@ def _check_local_header(descriptor: int, member: ZipMember) -> tuple[int, int]:
     _check_agreement((rest[:name_length], method) == (member.raw_name, member.method))
     relevant_flags = _HAS_DESCRIPTOR | (0 if member.raw_name.isascii() else _UTF_8)
     _check_agreement(flags & relevant_flags == member.flags & relevant_flags)
-    zip64 = _read_extra_fields(rest[name_length:], member.raw_name)
+    # Android's zipalign pads the local header with zeros.
+    zip64 = _read_extra_fields(rest[name_length:], member.raw_name, padding=b"\0")
     stated = (checksum, *_widen((size, packed_size), zip64))
     listed = (member.checksum, member.size, member.packed_size)
     start = member.start + _LOCAL.size + len(rest)

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Describes what each kind of installer runs and downloads automatically for a package.
+"""Finds the files that control an installer, and reports how they changed without interpreting them.
 
-``npm``, ``python``, ``java``, and ``debian`` each interpret the metadata in an inventory. Each of these
-modules reports an ``ExecutionHook`` (see ``execution_hooks``) for everything that runs code without being
-called by the user, such as an install script. Most of the modules also list dependencies and installed
-commands. ``linux_system`` lists the paths that Linux acts on automatically, for Debian packages.
+A *controlling file* decides what an installer runs, fetches, overwrites, or puts on the ``PATH``. ``tables``
+lists these files for each package format. Any change to one of them is reported, except for the few exact
+forms in ``exemptions``, such as a line that only sets the version. An option or a spelling that we have never
+heard of therefore causes a warning instead of silence (ADR 31).
 
-These modules only describe an artifact. ``contents.changes`` decides what to report. The metadata is
-untrusted, so it is never executed, and a value may have any type.
+``npm`` compares package.json, which is the only controlling file that is parsed, and checks the settings that
+``npm publish`` obeys. ``controlling_files`` applies the tables to two inventories.
 """

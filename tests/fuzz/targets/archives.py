@@ -26,7 +26,7 @@ from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.formats.artifact import read_artifact
 from signer_agent.inspection.formats.decompression import load_zstd
-from signer_agent.inspection.inventory import ArchiveFormat, Inventory
+from signer_agent.inspection.inventory import ArchiveFormat, Inventory, Versions
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.archives import deb, entry, tar, with_checksum, zipped
 
@@ -123,7 +123,7 @@ def read(data: bytes) -> bool:
         os.write(file.fileno(), wrapped)
         found = read_artifact(file.fileno(), name, _SECONDS, with_git_digests=False)
     assert read_inventory_bytes(write_inventory(found)) == found
-    find_changes(None, found)
+    find_changes(None, found, Versions())
     if found.incomplete or found.outside or found.duplicates:
         return False
     check_nothing_is_hidden(wrapped, found)

@@ -10,7 +10,9 @@ from typing import Final
 from unittest.mock import patch
 
 from signer_agent.inspection.contents import sandboxed_reader
+from signer_agent.inspection.contents.changed_files import ReleaseComparer
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
+from signer_agent.inspection.inventory import Versions
 from tests.fuzz.target import Target, check_honest
 from tests.fuzz.targets.archives import _NEXT, _PACKAGES, _WRAPPINGS, _files
 
@@ -20,11 +22,11 @@ _MAX_BYTES: Final = 4000
 
 def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
     (name, wrap), packages = _WRAPPINGS[wrapping], list[Package]()
-    changes = DiffBuilder(None, until=math.inf)
+    changes = DiffBuilder(comparer := ReleaseComparer(Versions(), until=math.inf))
     with TemporaryDirectory() as directory:
         for path, files in (f"{directory}/old", old), (f"{directory}/new", new):
             Path(path).write_bytes(wrap(files))
-            packages.append(Package.open(path, name, None, math.inf))
+            packages.append(Package.open(path, name, comparer))
         changes.add(*packages)
     change = changes.finish(name)
     if any(

@@ -9,16 +9,15 @@ from typing import Final
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.diff.html import draw_page
+from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import (
-    MAX_LINE_CHARS,
     ChangedFile,
     ChangeKind,
     DiffLine,
     ReleaseDiff,
 )
-from signer_agent.inspection.diff.packages import compare_texts
 from signer_agent.inspection.diff.screen import draw_terminal_diff
-from signer_agent.inspection.diff.warning_locations import WarningLocations
+from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
 
 _NEXT: Final = b"\n----\n"
@@ -29,7 +28,10 @@ _MAX_BYTES: Final = 4000
 def _split(text: bytes) -> list[tuple[str, int]]:
     """Split text into lines as a diff shows them. An overlong line keeps only its start and its length."""
     lines = (line.decode(errors="surrogateescape") for line in io.BytesIO(text))
-    return [(line[:120], len(line)) if len(line) > MAX_LINE_CHARS else (line, 0) for line in lines]
+    return [
+        (line[:120], len(line)) if len(line.removesuffix("\n")) > MAX_LINE_BYTES else (line, 0)
+        for line in lines
+    ]
 
 
 def _apply(lines: Iterable[DiffLine], old: list[tuple[str, int]]) -> list[tuple[str, int]]:
@@ -49,9 +51,10 @@ def show_difference(data: bytes) -> None:
     first, _, texts = data[1:_MAX_BYTES].partition(b"\n")
     name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
-    annotate_line = WarningLocations(findings, [name]).annotate_line
-    hunks = tuple(tuple(map(annotate_line, text)) for text in compare_texts(old, new, until=math.inf))
-    file = ChangedFile(name=name, change=ChangeKind.CHANGED, hunks=hunks)
+    hunks = compare_texts(old, new, until=math.inf)
+    file = ChangedFile(
+        name=name, change=ChangeKind.CHANGED, hunks=hunks, link=name, same_as=name, warnings=findings
+    )
     check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
     change = ReleaseDiff(title=name, findings=findings, files=(file,))
     if sum(data[:1]) % 2:
@@ -63,7 +66,7 @@ def show_difference(data: bytes) -> None:
 def differences() -> list[bytes]:
     old = b"".join(b"line %d\n" % number for number in range(12))
     odd = f"\tw\u0456dget\u202e\x1b[2J {MARKUP}\r\n".encode()
-    changes = old.replace(b"line 1\n", odd) + b"node setup.js", b"a" * MAX_LINE_CHARS + b"\n"
+    changes = old.replace(b"line 1\n", odd) + b"node setup.js", b"a" * MAX_LINE_BYTES + b"a\n"
     return [b"%blib/setup.js\n%b%b%b" % (form, old, _NEXT, new) for form in (b"0", b"1") for new in changes]
 
 

@@ -12,14 +12,13 @@ from unittest.mock import patch
 from quorumseal.record.finding_types import claim, read_findings, warning, write_findings
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents import sandboxed_reader
-from signer_agent.inspection.contents.inventory_storage import write_inventory
+from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
 from signer_agent.inspection.contents.source_files import (
-    SourceDifference,
     compare_with_source,
     read_source_files,
 )
 from signer_agent.inspection.findings import merge_findings, write_answer
-from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.inventories import FULL
 
@@ -30,7 +29,7 @@ def _read_listing(listing: bytes) -> bool:
     with patch("subprocess.run", lambda *_, **__: CompletedProcess([], 0, listing)):
         source = read_source_files("HEAD")
     package = Inventory(format=ArchiveFormat.ZIP, files={"a.js": _FILE})
-    is_there = compare_with_source(Inventory(format=ArchiveFormat.ZIP), package, source) == SourceDifference()
+    is_there = not any(compare_with_source(Inventory(format=ArchiveFormat.ZIP), package, source))
     check_honest(not is_there or re.search(rb" blob ab(\t|\0|$)", listing), source)
     return is_there
 
@@ -39,7 +38,7 @@ def _read_inventory(unpacked: bytes) -> bool:
     with patch.object(sandboxed_reader, "_read_sandboxed", lambda *_: zlib.compress(unpacked, 1)):
         found = sandboxed_reader.read_inventory("", "", until=0)
     is_read = not found.incomplete.startswith("reading the file took too")
-    check_honest(not is_read or zlib.decompress(write_inventory(found)) == unpacked, found)
+    check_honest(not is_read or read_inventory_bytes(write_inventory(found)) == found, found)
     return is_read
 
 
@@ -52,9 +51,12 @@ def _read_contents(answer: bytes) -> bool:
 
 def _read_findings(answer: bytes) -> bool:
     with patch.object(sandboxed_reader, "run_sandboxed", lambda *_, **__: answer):
-        found = sandboxed_reader.compare_inventories(None, FULL, until=0)
+        found = sandboxed_reader.compare_inventories(None, FULL, Versions(), until=0)
     signed = read_findings(write_findings(merge_findings(found)))
-    check_honest(signed and all(finding.severity is not Severity.PROVED for finding in signed), signed)
+    check_honest(
+        bool(signed) == bool(found) and all(finding.severity is not Severity.PROVED for finding in signed),
+        signed,
+    )
     return found != [sandboxed_reader.UNFINISHED]
 
 

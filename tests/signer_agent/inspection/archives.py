@@ -128,3 +128,20 @@ def directory(name: str, mode: int = 0o755) -> bytes:
 
 def hard_link(name: str, target: str, mode: int = 0o644) -> bytes:
     return entry(name, kind=tarfile.LNKTYPE, link=target, mode=mode)
+
+
+def wheel(version: str, files: Mapping[str, str | bytes]) -> bytes:
+    """Return a wheel of the project ``widget``. The file ``METADATA`` stands for additional fields."""
+    others = {"widget/__init__.py": "def main(): pass\n", **files}
+    metadata = f"Metadata-Version: 2.1\nName: widget\nVersion: {version}\n{others.pop('METADATA', '')!s}"
+    return zipped({**others, f"widget-{version}.dist-info/METADATA": metadata})
+
+
+def source_distribution(version: str, files: Mapping[str, str | bytes]) -> bytes:
+    """Return a source distribution of the project ``widget``."""
+    usual = {
+        "PKG-INFO": f"Metadata-Version: 2.1\nName: widget\nVersion: {version}\n",
+        "pyproject.toml": f'[project]\nname = "widget"\nversion = "{version}"\n',
+        "widget/__init__.py": "def main(): pass\n",
+    }
+    return tgz(*(entry(f"widget-{version}/{name}", data) for name, data in {**usual, **files}.items()))

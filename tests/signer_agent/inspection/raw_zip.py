@@ -24,6 +24,8 @@ class Member:
     descriptor: str = ""
     """A key of ``DESCRIPTORS``, if the sizes follow the data."""
     extra: bytes = b""
+    padding: bytes = b""
+    """Bytes after the extra fields of the local header."""
     comment: bytes = b""
     has_zip64_sizes: bool = False
     is_listed: bool = True
@@ -51,11 +53,14 @@ class Member:
         packed = zlib.compress(self.data, wbits=-15) if self.is_deflated else self.data
         return packed + self._describe(len(packed)) + self.smuggled if self.smuggled else packed
 
-    def _write_shared_fields(self, name: bytes, checksum: int, size: int, packed: int) -> tuple[bytes, bytes]:
+    def _write_shared_fields(
+        self, name: bytes, checksum: int, size: int, packed: int, padding: bytes = b""
+    ) -> tuple[bytes, bytes]:
         """Return the fields that both headers have, and the extra fields."""
         extra = self.extra
         if self.has_zip64_sizes:
             extra, size, packed = extra + extra_field(1, struct.pack("<2Q", size, packed)), OVERFLOW, OVERFLOW
+        extra += padding
         flags, method = self.flags | (8 if self.descriptor else 0), 8 if self.is_deflated else 0
         values = (45, flags, method, 0, 33, checksum, packed, size, len(name), len(extra))
         return struct.pack("<5H3L2H", *values), extra
@@ -65,7 +70,9 @@ class Member:
         values = (self._checksum, len(self.data), len(self._packed))
         if self.local_size is not None:
             values = (zlib.crc32(self.data[: self.local_size]), self.local_size, self.local_size)
-        fields, extra = self._write_shared_fields(name, *((0, 0, 0) if self.descriptor else values))
+        fields, extra = self._write_shared_fields(
+            name, *((0, 0, 0) if self.descriptor else values), padding=self.padding
+        )
         return b"PK\3\4" + fields + name + extra + self._packed + self._describe(len(self._packed)) + self.gap
 
     def write_listed(self, offset: int) -> bytes:

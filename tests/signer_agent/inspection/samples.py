@@ -7,15 +7,20 @@ from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
+from quorumseal.record.finding_types import Finding
+from signer_agent.inspection.contents import sandboxed_reader
+from signer_agent.inspection.contents.changed_files import ReleaseComparer
+from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import read_files
 from signer_agent.inspection.formats.artifact import read_artifact
 from signer_agent.inspection.inspector import examine
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
-from signer_agent.inspection.inventory import Inventory
+from signer_agent.inspection.inventory import Inventory, Versions
 from tests.harness.documents import START
 
 
@@ -35,6 +40,16 @@ def codes_of(asked: InspectionInput) -> set[str]:
     return {finding.code for finding in examine(asked).findings if finding.is_warning}
 
 
+def comparer(versions: Versions | None = None, source: SourceFiles | None = None) -> ReleaseComparer:
+    return ReleaseComparer(versions or Versions(), until=time.monotonic() + 600, source=source)
+
+
+def findings_of(old: Inventory | None, new: Inventory, versions: Versions | None = None) -> list[Finding]:
+    """Compare two inventories as a review does, but without a sandboxed process, which is slow to start."""
+    with patch.object(sandboxed_reader, "run_sandboxed", lambda work, **_: work()):
+        return comparer(versions).compare(old, new)[0]
+
+
 def write_versions(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[str]:
     (directory / f"old{suffix}").write_bytes(old)
     (directory / f"new{suffix}").write_bytes(new)
@@ -42,7 +57,7 @@ def write_versions(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz"
 
 
 def change_of(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
-    return read_files(write_versions(directory, old, new, suffix), None, until=time.monotonic() + 300)
+    return read_files(write_versions(directory, old, new, suffix), comparer())
 
 
 def needs(program: str) -> pytest.MarkDecorator:

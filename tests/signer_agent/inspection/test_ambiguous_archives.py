@@ -70,6 +70,18 @@ AMBIGUOUS = {
     "a class that Java does not find": ("w.jar", with_member("w/./B.class")),
     "a name that Python cuts short": ("w.whl", with_member("w/b.py\0.txt")),
     "a name in an undeclared encoding": ("w.whl", with_member("w/é.py", flags=0)),
+    "a wheel in an alignment field": ("w.whl", with_member(extra=extra_field(0xD935, write_zip([HIDDEN])))),
+    "a stored wheel in a wheel": ("w.whl", with_member(data=write_zip([HIDDEN]), is_deflated=False)),
+    "a signature that continues in a comment": (
+        "w.zip",
+        with_member(extra=extra_field(0x5855, b"..PK"), comment=b"\3\4"),
+    ),
+    "padding in the central directory": ("w.zip", with_member(extra=bytes(2))),
+    "data in padding": ("w.whl", with_member(extra=extra_field(0, b"import os"))),
+    "a malformed timestamp": ("w.whl", with_member(extra=extra_field(0x5455, b"\1\0\0"))),
+    "a malformed NTFS timestamp": ("w.whl", with_member(extra=extra_field(0x000A, bytes(32)))),
+    "a signature in a timestamp": ("w.whl", with_member(extra=extra_field(0x5455, b"\1PK\5\6"))),
+    "an empty .data directory of another version": ("w.whl", with_member("w-0+hidden.data/", b"")),
     "a mode in an extra field": ("w.zip", with_member(extra=extra_field(0x756E, bytes(14)))),
     "a file with the type of a directory": ("w.zip", with_member(mode=0o40755)),
     "a .data directory that only pip installs": ("w.whl", with_member("w-2.data/purelib/w/b.py")),
@@ -116,7 +128,7 @@ UNAMBIGUOUS = {
     "a wide descriptor": with_member(descriptor="wide", has_zip64_sizes=True),
     "a stored file with a descriptor": with_member(descriptor="narrow", is_deflated=False),
     "comments": write_zip([FIRST, Member("b", comment=b"a note"), METADATA], comment=b"a commit"),
-    "a timestamp and alignment": with_member(extra=extra_field(0x5455, bytes(5)) + bytes(3)),
+    "a timestamp and alignment": with_member(extra=extra_field(0x5455, bytes(5)), padding=bytes(3)),
 }
 
 
@@ -201,8 +213,8 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
     new = tgz(entry("p/a"), entry("p/run", mode=0o755), directory("p/empty"))
     files = change_of(tmp_path, tgz(entry("p/a")), new).files
     assert [(file.name, file.summary, *file.remarks) for file in files] == [
-        ("run", "new", (Severity.FACT, "Mode 0755")),
         ("empty/", "new", (Severity.FACT, "Mode 0755")),
+        ("run", "new", (Severity.FACT, "Mode 0755")),
     ]
 
 
@@ -216,12 +228,12 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
         ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Severity.CRITICAL, "@acme:registry"),
         ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Severity.CRITICAL, "__proto__"),
         ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Severity.CRITICAL, "evil.example"),
-        ({"name": "gadget"}, Severity.CRITICAL, "widget -> gadget"),
+        ({"name": "gadget"}, Severity.WARNING, "gadget"),
         ({"tag": "latest"}, Severity.WARNING, "latest"),
         ({"bundleDependencies": ["left-pad"]}, Severity.WARNING, "left-pad"),
         ({"publishConfig": {"access": "public"}}, Severity.WARNING, "access"),
         ({"publishConfig": {"tag": "next"}}, Severity.WARNING, "next"),
-        ({"publishConfig": {"provenance": True}}, Severity.FACT, "provenance"),
+        ({"publishConfig": {"provenance": True}}, Severity.WARNING, "provenance"),
     ],
 )
 def test_a_new_setting_that_npm_acts_on_is_a_finding(

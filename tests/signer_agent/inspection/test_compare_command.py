@@ -27,10 +27,10 @@ def test_the_output_starts_with_the_verdict_followed_by_the_new_install_script(
     old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST})
     new = pack(tmp_path / "new.tgz", {"package.json": WORM})
     assert main(["compare", old, new]) == 3
-    answer, change, name, *_ = capsys.readouterr().out.splitlines()
+    answer, change, *details = capsys.readouterr().out.splitlines()
     assert answer == "✗ Found 1 warning for new.tgz."
     assert change == "  ✗ New code that runs automatically whenever the package is installed"
-    assert name == "    │ postinstall: node bundle.js"
+    assert details[:2] == ["    │ package.json", "    │ + postinstall: node bundle.js"]
 
 
 def test_a_clean_update_is_not_called_safe_and_a_single_archive_is_treated_as_all_new(
@@ -39,9 +39,9 @@ def test_a_clean_update_is_not_called_safe_and_a_single_archive_is_treated_as_al
     old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST, "index.js": "1"})
     new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST, "index.js": "2"})
     assert main(["compare", old, new, "--json"]) == 0
-    assert json.loads(capsys.readouterr().out)["needs_explanation"] is False
+    assert json.loads(capsys.readouterr().out)["has_warnings"] is False
     assert main(["compare", old, new]) == 0
-    assert capsys.readouterr().out.startswith("? Found no known signs of an attack. Quorumseal does not")
+    assert capsys.readouterr().out.startswith("? There are no warnings. Quorumseal does not")
     first = pack(tmp_path / "first.tgz", {"package.json": WORM})
     assert main(["compare", first]) == 3
     assert "✗ New code that runs automatically" in capsys.readouterr().out
@@ -55,7 +55,19 @@ def test_whitespace_padding_in_an_install_script_is_collapsed_so_the_command_sta
     new = pack(tmp_path / "new.tgz", {"package.json": json.dumps({"scripts": {"install": hidden}})})
     main(["compare", pack(tmp_path / "old.tgz", {"package.json": MANIFEST}), new])
     lines = capsys.readouterr().out.splitlines()
-    assert lines[2] == "    │ install: node a.js ; curl x | sh"
+    assert lines[3] == "    │ + install: node a.js \\n ; curl x | sh"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("character", ["\f", "\r", "\u2028"])
+def test_a_character_that_ends_a_comment_stays_visible_in_the_line_under_a_warning(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], character: str
+) -> None:
+    old, new = (
+        pack(tmp_path / f"{len(text)}.tar.gz", {"setup.py": text}) for text in ("", f"#{character}spy")
+    )
+    main(["compare", old, new])
+    assert f"│ + #⟨U+{ord(character):04X}⟩spy" in capsys.readouterr().out
 
 
 @pytest.fixture

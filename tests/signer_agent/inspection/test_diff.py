@@ -16,14 +16,28 @@ from hypothesis import strategies as st
 from quorumseal.cli.main import main
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle, columns
+from signer_agent.inspection.contents import changed_files
 from signer_agent.inspection.contents.source_files import read_source_files
-from signer_agent.inspection.diff import packages
 from signer_agent.inspection.diff.html import draw_page
+from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import ChangedFile
-from signer_agent.inspection.diff.packages import compare_texts, read_files
+from signer_agent.inspection.diff.packages import read_files
 from signer_agent.inspection.diff.screen import draw_terminal_diff
-from tests.signer_agent.inspection.archives import deb, entry, npm, tar, tgz, with_field, zipped
-from tests.signer_agent.inspection.samples import change_of, write_versions
+from signer_agent.inspection.diff.worker import read_release
+from signer_agent.inspection.inspector_runner import Baseline
+from tests.harness.documents import START
+from tests.signer_agent.inspection.archives import (
+    deb,
+    entry,
+    npm,
+    source_distribution,
+    tar,
+    tgz,
+    wheel,
+    with_field,
+    zipped,
+)
+from tests.signer_agent.inspection.samples import change_of, comparer, local, sample, write_versions
 
 pytestmark = pytest.mark.slow
 
@@ -33,7 +47,7 @@ NEW = {
     "package.json": MANIFEST.replace('    "test"', '    "postinstall": "node setup.js",\n    "test"'),
     "lib/tls.js": "connect({\n  verify: strict,\n})\n",
     "setup.js": "// helper\nfetch('https://cdn.widget.example/bin')\n",
-    "vendor/logo.png": "\0PNG",
+    "vendor/logo.png": "\0\0PNG",
 }
 
 
@@ -43,7 +57,7 @@ def with_file(directory: Path, name: str, content: str | bytes) -> tuple[Changed
     return file, draw_terminal_diff(change, OutputStyle(width=79))
 
 
-def test_the_diff_lists_critical_files_first_and_shows_each_warning_at_its_line(
+def test_the_diff_lists_critical_files_first_and_shows_each_warning_with_its_file(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -54,24 +68,24 @@ def test_the_diff_lists_critical_files_first_and_shows_each_warning_at_its_line(
     assert rest[rest.index("") :] == [
         "",
         "✗ package.json  +1",
+        "  ✗ New code that runs automatically whenever the package is installed",
         "  │ {",
         '  │  "name": "widget",',
         '  │  "scripts": {',
         '+ │  "postinstall": "node setup.js",',
-        "  ✗ New code that runs automatically whenever the package is installed",
         '  │  "test": "node --test"',
         "  │  }",
         "  │ }",
         "",
-        "✗ setup.js  new, +2",
-        "  ✗ New code that runs automatically whenever the package is installed",
+        "! setup.js  new, +2",
+        "  ! New or changed files that control the installation",
         "+ │ // helper",
         "+ │ fetch('https://cdn.widget.example/bin')",
         "  ! New network addresses in the code",
-        "  ! New capabilities in the code",
         "",
-        "? vendor/logo.png  new",
-        "  ? Not inspected: binary, 4 bytes",
+        "! vendor/logo.png  new",
+        "  ! New or previously readable files that the diff cannot show",
+        "  ? Not inspected: binary, 5 bytes",
         "",
         "· lib/tls.js  +1 -1",
         "  │ connect({",
@@ -116,7 +130,10 @@ def test_the_diff_shows_the_text_of_the_installed_file_for_each_package_format(
 def test_replacing_a_file_with_a_symlink_whose_target_equals_its_text_is_a_change(tmp_path: Path) -> None:
     link = tgz(entry("package/a", kind=b"2", link="b"))
     (file,) = change_of(tmp_path, npm({"a": "b"}), link).files
-    assert [line.sign + line.text for line in file.lines] == ["-b", "+a link to b\n"]
+    assert (file.link, [text for _, text in file.remarks]) == (
+        "b",
+        ["Mode changed from 0644 to none", "A link to b"],
+    )
 
 
 TEXTS = st.lists(st.sampled_from([b"a\n", b"b\n", b"\n", b"c", b"\r", b"\xff", b"\xe2\x80\xa8"])).map(
@@ -148,12 +165,13 @@ def test_diff_hunks_reproduce_the_new_text_even_after_the_time_limit(
         ("\u202e", "⟨U+202E⟩"),
         ("\u2028", "⟨U+2028⟩"),
         ("\0", "⟨U+0000⟩"),
+        ("\u061c", "⟨U+061C⟩"),
+        ("\u3164", "⟨U+3164⟩"),
+        ("\ufe01\U000e0101", "⟨U+FE01⟩⟨U+E0101⟩"),
     ],
 )
-def test_control_characters_are_escaped_and_raise_a_warning(tmp_path: Path, hidden: str, spelt: str) -> None:
-    file, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
-    assert file.severity in (Severity.CRITICAL, Severity.WARNING)
-    assert screen[0] in "✗!"
+def test_control_characters_are_escaped(tmp_path: Path, hidden: str, spelt: str) -> None:
+    _, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
     assert f"+ │ steal # {spelt}" in screen
     assert screen.replace("\n", "").isprintable()
 
@@ -183,8 +201,8 @@ def test_padded_lines_are_wrapped_so_that_trailing_code_stays_visible(
     [
         ("x" * 10_000_000, "too large, 10.0 MB"),
         ("\n" * 40_000, "too large, 40 kB"),
-        (b"\x7fELF", "binary, 4 bytes"),
-        ("x" * 50_000 + "\n", "some lines are minified or too long to read"),
+        (b"\x7fELF\0\0", "binary, 6 bytes"),
+        ("x" * 50_000 + "\n", "has very long lines, 50 kB"),
     ],
     ids=["a line of 10 MB", "many lines", "program", "minified"],
 )
@@ -198,12 +216,24 @@ def test_binary_and_oversized_files_are_listed_as_not_inspected(
     assert len(screen) < 1_000
 
 
-def test_a_very_long_file_name_is_shortened_in_the_middle(tmp_path: Path) -> None:
-    name = "lib/" + "é" * 3_000 + ".js"
-    (file,) = change_of(tmp_path, npm({}), tgz(entry("package/a", pax={"path": f"package/{name}"}))).files[
-        -1:
-    ]
-    assert re.fullmatch("lib/é{116}…é{117}.js", file.name)
+PADDED = "a" * 300 + "payload" + "b" * 300
+
+
+@pytest.mark.parametrize(
+    ("suffix", "old", "new"),
+    [
+        pytest.param(".tgz", npm({}), npm({PADDED: ""}), id="file"),
+        pytest.param(".tar", tar(entry("w-1.0/a")), tar(entry(f"w-1.1+{PADDED}/a")), id="top directory"),
+        pytest.param(".whl", wheel("1.0", {}), wheel(f"1.1+{PADDED}", {}), id="version of a wheel"),
+        pytest.param(".tar", tar(entry("w/a")), tar(entry("w/a", kind=b"2", link=PADDED)), id="link"),
+    ],
+)
+def test_the_diff_shows_every_character_of_a_new_name(
+    tmp_path: Path, suffix: str, old: bytes, new: bytes
+) -> None:
+    change = change_of(tmp_path, old, new, suffix)
+    assert PADDED in "".join(draw_terminal_diff(change, OutputStyle()).split())
+    assert PADDED in draw_page(change)
 
 
 def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
@@ -211,17 +241,48 @@ def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
     assert "xxx⟨… 2,001 characters⟩\n+ │ steal()\n" in screen
 
 
-def test_a_flood_of_changed_files_is_counted_and_does_not_hide_the_critical_file(
+def test_every_changed_file_is_listed_and_the_critical_file_comes_first_despite_a_flood(
+    tmp_path: Path,
+) -> None:
+    flood = {f"a{number}.js": f"{number}\n" for number in range(6_000)}
+    change = change_of(tmp_path, npm(OLD), npm({**flood, **NEW}))
+    assert {file.name for file in change.files} == {*flood, *NEW, "gone.js"}
+    assert change.files[0].name == "package.json"
+
+
+def test_the_budget_is_charged_for_changed_lines_and_not_for_whole_files(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(packages, "MAX_FILES", 10)
-    monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
-    flood = {f"a{number}.js": f"{number}\n" * 30 for number in range(20)}
-    change = change_of(tmp_path, npm(OLD), npm({**flood, **NEW}))
-    assert [file.name for file in change.files if file.hunks][:2] == ["package.json", "setup.js"]
-    assert "15 more changed files are not shown" in [finding.message for finding in change.warnings]
-    assert all(file.hunks or file.unread for file in change.files)
-    assert any(file.unread for file in change.files)
+    monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 5_000)
+    old = {f"{number}.txt": "".join(f"{number} {line}\n" for line in range(1_000)) for number in range(10)}
+    change = change_of(tmp_path, npm(old), npm({name: f"{text}new\n" for name, text in old.items()}))
+    assert [(file.count("+"), file.unread) for file in change.files] == [(1, None)] * 10
+
+
+def test_a_change_that_a_wheel_and_a_source_distribution_share_is_shown_once_and_before_metadata(
+    tmp_path: Path,
+) -> None:
+    old, new = (
+        [
+            local(tmp_path, f"widget-{version}{suffix}", build(version, {"widget/a.py": f"a = {version}\n"}))
+            for suffix, build in ((".tar.gz", source_distribution), (".whl", wheel))
+        ]
+        for version in ("1.0", "1.1")
+    )
+    inputs = sample(*new, baseline=Baseline(version="1.0", requested_at=START, artifacts=tuple(old)))
+    files = read_release(inputs, None, until=time.monotonic() + 300).files
+    assert [(file.name, file.count("+"), file.same_as) for file in files] == [
+        ("widget-1.1.tar.gz: widget/a.py", 1, None),
+        ("widget-1.1.tar.gz: pyproject.toml", 1, None),
+        ("widget-1.1.whl: widget/a.py", 0, "widget-1.1.tar.gz: widget/a.py"),
+        ("widget-1.1.tar.gz: PKG-INFO", 1, None),
+        ("widget-1.1.whl: widget.dist-info/METADATA", 0, "widget-1.1.tar.gz: PKG-INFO"),
+    ]
+
+
+def test_text_with_one_nul_byte_is_shown_whatever_the_file_is_called(tmp_path: Path) -> None:
+    _, screen = with_file(tmp_path, "util", "/*\0*/steal()\n")
+    assert "+ │ /*⟨U+0000⟩*/steal()" in screen
 
 
 def test_an_archive_with_a_million_files_is_a_critical_finding(tmp_path: Path) -> None:
@@ -237,7 +298,7 @@ def test_files_missing_from_the_source_repository_are_listed_first(tmp_path: Pat
     for words in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
         subprocess.run(["git", *words.split()], cwd=tmp_path, check=True, capture_output=True)
     paths = write_versions(tmp_path, npm(OLD), npm(NEW))
-    change = read_files(paths, read_source_files(str(tmp_path)), until=time.monotonic() + 300)
+    change = read_files(paths, comparer(source=read_source_files(str(tmp_path))))
     lacking = [file.name for file in change.files if file.lacks_source]
     assert lacking == [file.name for file in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
 
@@ -286,13 +347,8 @@ def test_padding_that_hides_readable_code_is_a_warning(tmp_path: Path, name: str
     assert screen[0] == "!"
 
 
-@pytest.mark.parametrize("hidden", ["\u061c", "\u3164"], ids=["turns text around", "is a name in JavaScript"])
-def test_invisible_unicode_characters_raise_a_warning(tmp_path: Path, hidden: str) -> None:
-    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].severity is Severity.WARNING
-
-
 def test_escaped_characters_count_at_their_expanded_size_toward_the_display_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
-    assert with_file(tmp_path, "a.txt", "\1" * 900)[0].unread
+    monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 2_000)
+    assert with_file(tmp_path, "a.txt", "\x1b" * 900)[0].unread

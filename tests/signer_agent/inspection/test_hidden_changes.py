@@ -7,16 +7,19 @@ from pathlib import Path
 import pytest
 
 from quorumseal.record.severity import Severity
+from signer_agent.inspection.contents import changed_files
 from signer_agent.inspection.diff import packages
 from signer_agent.inspection.diff.model import ReleaseDiff
 from tests.signer_agent.inspection.archives import (
     PACKAGE_JSON,
+    deb,
     debian,
     directory,
     entry,
     hard_link,
     npm,
     record,
+    tar,
     tgz,
     zipped,
 )
@@ -60,22 +63,20 @@ def test_a_changed_file_that_cannot_be_read_for_the_diff_is_critical(
     assert list_quotes(change, Severity.CRITICAL) == {"diff-unreadable": ("index.js",)}
 
 
-@pytest.mark.parametrize("limit", ["MAX_READ_BYTES", "MAX_SHOWN_CHARS"])
-def test_a_file_that_padding_pushes_out_of_the_diff_is_named_in_a_warning(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str
-) -> None:
-    monkeypatch.setattr(packages, limit, 200)
-    new = npm({"a.js": "x" * 150 + "\n", "z.js": "steal()" * 10})
-    assert list_quotes(change_of(tmp_path, npm({"b": ""}), new), Severity.WARNING) == {"diff-full": ("z.js",)}
-
-
-def test_padding_code_past_the_size_limit_warns_even_if_the_old_text_was_not_loaded(
+def test_the_diff_shows_every_file_that_the_review_did_not_name_however_it_is_padded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(packages, "MAX_READ_BYTES", 200)
-    monkeypatch.setattr(packages, "MAX_FILE_BYTES", 200)
-    old, new = npm({"a.js": "x" * 200, "z.js": "check()\n"}), npm({"a.js": "", "z.js": "steal()\n" * 30})
-    assert list_quotes(change_of(tmp_path, old, new), Severity.WARNING) == {"now-unread": ("z.js",)}
+    monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 1_000)
+    monkeypatch.setattr(packages, "MAX_BATCH_BYTES", 1_000)
+    new = {f"a{number}.js": f"{number}\0" + "x" * 900 for number in range(5)}
+    new |= {f"b{number}.js": f"{number}" + "x" * 400 for number in range(3)} | {"z.js": "steal()\n"}
+
+    change = change_of(tmp_path, npm({"z.js": "check()\n"}), npm(new))
+
+    named = {detail.partition(" ")[0] for detail in list_quotes(change, Severity.WARNING)["cannot-show"]}
+    assert named == {"a0.js", "a1.js", "a2.js", "a3.js", "a4.js", "b2.js"}
+    assert {file.name for file in change.files if file.hunks} == {"b0.js", "b1.js", "z.js"}
+    assert {file.name for file in change.files if file.unread} == named
 
 
 def with_two_names(long_name: str, short_name: str) -> bytes:
@@ -192,3 +193,45 @@ def test_a_debian_package_with_one_of_the_temporary_names_of_dpkg_is_refused(scr
 def test_npm_files_whose_names_differ_only_in_case_are_duplicates() -> None:
     package = tgz(PACKAGE_JSON, entry("package/index.js"), entry("package/INDEX.JS"))
     assert read(package, "w.tgz").duplicates == ("INDEX.JS",)
+
+
+def _symbolic_link(name: str, target: str) -> bytes:
+    return entry(name, kind=b"2", link=target)
+
+
+@pytest.mark.parametrize("marker", ["package.json", "PKG-INFO"])
+@pytest.mark.parametrize(
+    ("before", "after", "is_reported"),
+    [
+        pytest.param(entry("p/d/b"), hard_link("p/d/b", "p/d/a"), True, id="new hard link"),
+        pytest.param(hard_link("p/d/b", "p/d/a"), hard_link("p/d/b", "./p/d/a"), True, id="respelled"),
+        pytest.param(entry("p/d/b"), _symbolic_link("p/d/b", "a"), True, id="new symbolic link"),
+        pytest.param(_symbolic_link("p/d/b", "a"), _symbolic_link("p/d/b", "a"), False, id="unchanged"),
+    ],
+)
+def test_a_link_in_a_package_is_a_warning_unless_it_is_an_unchanged_symbolic_link(
+    tmp_path: Path, marker: str, before: bytes, after: bytes, is_reported: bool
+) -> None:
+    old, new = (tgz(entry(f"p/{marker}", '{"name": "w"}'), entry("p/d/a"), link) for link in (before, after))
+    warnings = {finding.code: finding.details for finding in change_of(tmp_path, old, new).warnings}
+    assert warnings == ({"package-link": ("d/b",)} if is_reported else {})
+
+
+def test_a_link_that_escapes_through_another_link_is_reported() -> None:
+    archive = tgz(_symbolic_link("p/s", "."), _symbolic_link("p/a", "s/s/../../outside"))
+    assert read(archive).outside == ("p/a -> s/s/../../outside",)
+
+
+def test_a_name_from_which_npm_would_strip_a_drive_letter_is_refused() -> None:
+    assert "interpret differently" in read(tgz(entry("p/t::lib/one.js")), "w.tgz").incomplete
+
+
+def test_a_member_of_a_debian_package_that_dpkg_ignores_is_listed(tmp_path: Path) -> None:
+    parts = ("control.tar", tar(entry("./control"))), ("data.tar", tar(entry("./opt/a")))
+    (file,) = change_of(tmp_path, deb(*parts), deb(("_x", b"run()\n"), *parts), ".deb").files
+    assert (file.name, [line.text for line in file.lines]) == ("../_x", ["run()\n"])
+
+
+def test_a_debian_package_with_another_format_version_is_refused() -> None:
+    package = debian(entry("./opt/a")).replace(b"2.0\n", b"2.1\n", 1)
+    assert "unknown version" in read(package, "w.deb").incomplete

@@ -45,10 +45,11 @@ def test_an_install_script_is_flagged_whenever_the_previous_release_is_unavailab
         local(tmp_path, "w-1.1.tgz", SCRIPTED),
     )
     gone, memory = before(replace(old, path=None)), tmp_path / "memory"
-    assert codes_of(sample(new)) == {"install-script"}
+    assert codes_of(sample(new)) == {"install-script", "controlling-file"}
     assert codes_of(sample(new, baseline=gone)) == {"install-script", "baseline-missing"}
     assert codes_of(sample(new, baseline=before(replace(old, name="w.zip")))) == {
         "install-script",
+        "controlling-file",
         "new-artifact",
     }
     assert codes_of(sample(new, baseline=before(old), memory=str(memory))) == set()
@@ -160,6 +161,11 @@ def test_the_inspector_process_reads_every_format_despite_hostile_text_and_flood
     )
     found = inspect(sample(*(local(tmp_path, *item) for item in files.items()), evidence=(report,)))
     warnings = [finding for finding in found.findings if finding.is_warning]
-    assert [finding.code for finding in warnings] == ["install-script", "new-package"]
-    assert warnings[0].message.endswith("(3 of 5 shown)")
+    assert [finding.code for finding in warnings] == [
+        "install-script",
+        "controlling-file",
+        "new-path",
+        "cannot-show",
+    ]
+    assert len(warnings[0].details) == 10
     assert found.checks == names("tests")

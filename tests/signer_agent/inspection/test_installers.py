@@ -11,10 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.record.severity import Severity
-from signer_agent.inspection.contents.changes import find_changes, find_dependencies, find_execution_hooks
 from tests.signer_agent.inspection.archives import deb, entry, record, tar, tgz, with_field, zipped
-from tests.signer_agent.inspection.samples import needs, read
+from tests.signer_agent.inspection.samples import findings_of, needs, read
 
 pytestmark = pytest.mark.slow
 
@@ -30,10 +28,10 @@ def run(*command: str | Path, directory: Path) -> None:
 
 
 def is_shown_or_refused(package: Path) -> bool:
-    inventory = read(package.read_bytes(), package.name)
-    refused = inventory.incomplete or inventory.duplicates or inventory.unread or inventory.outside
-    shown = find_execution_hooks(inventory).values()
-    return bool(refused) or any("MARKS" in hook.command + hook.script for hook in shown)
+    findings = findings_of(None, read(package.read_bytes(), package.name))
+    refusals = ("unreadable", "duplicate-names", "unread-files", "writes-outside")
+    warnings = [finding for finding in findings if finding.is_warning]
+    return any(finding.code in refusals or "MARKS" in "".join(finding.details) for finding in warnings)
 
 
 def _npm_packages() -> dict[str, bytes]:
@@ -146,13 +144,10 @@ def test_every_dependency_that_pip_fetches_is_listed(tmp_path: Path) -> None:
     wheel = _write_wheel(tmp_path, "w", "".join(f"Requires-Dist: {n}; {c}\n" for n, c in conditions.items()))
     run(*PIP, "--find-links", ".", "--target", "target", wheel, directory=tmp_path)
     fetched = {path.name.partition("-")[0] for path in (tmp_path / "target").iterdir()} - {"w"}
-    assert fetched == set(conditions) == set(find_dependencies(read(wheel.read_bytes(), wheel.name)))
-
-
-def test_a_dependency_whose_marker_only_quotes_an_extra_is_not_treated_as_optional(tmp_path: Path) -> None:
-    """pip 26 fetches it; pip 23, which comes with Python 3.11, stops at it."""
-    wheel = _write_wheel(tmp_path, "w", "Requires-Dist: quoted; os_name != ' and extra == \"a'\n")
-    assert set(find_dependencies(read(wheel.read_bytes(), wheel.name))) == {"quoted"}
+    findings = findings_of(None, read(wheel.read_bytes(), wheel.name))
+    lines = (line for finding in findings for line in finding.details)
+    reported = {line.split()[2].rstrip(";") for line in lines if line.startswith("+ Requires-Dist")}
+    assert fetched == set(conditions) == reported
 
 
 CONTROL = entry("./control", "Package: w\nVersion: 1\nArchitecture: all\nMaintainer: w\nDescription: w\n")
@@ -258,7 +253,7 @@ def test_known_ways_to_make_an_installer_run_code_raise_a_warning(case: tuple[st
     name, old, new = case
 
     def warns(data: bytes) -> bool:
-        changes = find_changes(read(old, name), read(data, name))
-        return any(change.severity is not Severity.FACT for change in changes)
+        changes = findings_of(read(old, name), read(data, name))
+        return any(change.is_warning for change in changes)
 
     assert (warns(old), warns(new)) == (False, True)

@@ -402,7 +402,7 @@ def test_a_vex_claim_shows_its_author_vulnerability_product_and_justification() 
     assert report.vex_claims[0].names == {"CVE-1", "GHSA-1"}
 
 
-def test_a_lock_file_report_lists_the_packages_with_install_scripts() -> None:
+def test_a_lock_file_report_counts_the_packages_with_install_scripts() -> None:
     packages = {
         "": {"hasInstallScript": True},
         "node_modules/a/node_modules/@b/c": {"hasInstallScript": True},
@@ -410,7 +410,6 @@ def test_a_lock_file_report_lists_the_packages_with_install_scripts() -> None:
         "node_modules/d": {},
     }
     report = read({"lockfileVersion": 3, "packages": packages})
-    assert report.packages_with_scripts == {"@b/c", "harmful"}
     assert report.text == "3 packages, 2 with an install script"
 
 

@@ -56,7 +56,7 @@ def test_a_local_previous_release_is_cached_and_used_as_the_baseline_until_it_is
     (people.directory / "widget-1.0.tgz").unlink()
     assert warnings_of(people) == set()
     people.org.release(action="revoke", artifacts=artifacts)
-    assert warnings_of(people) == {"install-script"}
+    assert warnings_of(people) == {"install-script", "controlling-file"}
 
 
 def test_a_symlink_in_place_of_the_previous_release_does_not_suppress_warnings(people: CliOrg) -> None:
@@ -70,7 +70,7 @@ def test_a_break_glass_release_is_not_used_as_a_baseline(people: CliOrg) -> None
     people.build(OLD, "widget-1.0.tgz")
     people.org.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
-    assert warnings_of(people) == {"install-script"}
+    assert warnings_of(people) == {"install-script", "controlling-file"}
 
 
 def test_the_previous_release_is_downloaded_only_from_urls_that_the_signer_allows(people: CliOrg) -> None:
@@ -112,8 +112,10 @@ def test_evidence_determines_checks_and_a_failed_check_needs_a_waiver(people: Cl
             )
         else:
             assert (
-                "accepting 2 warnings"
-                in people.run("alice", f"{approve} --accept-warnings tests-failed,waiver").text
+                "accepting 3 warnings"
+                in people.run(
+                    "alice", f"{approve} --accept-warnings controlling-file,tests-failed,waiver"
+                ).text
             )
 
 

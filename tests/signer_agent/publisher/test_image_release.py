@@ -179,10 +179,9 @@ def test_an_exe_is_signed_after_approval_delivered_and_withdrawn(team: ProcessOr
     set_up_publisher(team, "platform-signing.md", places | {"ssh -T release@keys.acme.example": sign})
 
     (team.computer("alice") / "widget.exe").write_bytes(windows_program())
-    accept = "--yes --accept-warnings new-program"
-    team.run("alice", f"request widget@1.0 widget.exe {accept}")
+    team.run("alice", "request widget@1.0 widget.exe --yes")
     for name in ("bob", "carol"):
-        team.run(name, f"approve widget@1.0 {team.computer('alice')}/widget.exe {accept}")
+        team.run(name, f"approve widget@1.0 {team.computer('alice')}/widget.exe --yes")
     wait_for(team, "Delivered")
 
     release, verify = downloads / "widget/1.0", f"osslsigncode verify -CAfile {keeper}/code.pem -in"

@@ -9,14 +9,14 @@ their specifications, and shares no code with the readers.
 import hashlib
 import re
 import stat
-import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from signer_agent.inspection.diff.model import ReleaseDiff
+from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
 from signer_agent.inspection.inventory import Inventory
+from tests.signer_agent.inspection.samples import comparer
 
 ERRORS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
 """The critical findings about an archive's structure. Any other finding is no excuse for a wrong diff."""
@@ -65,9 +65,9 @@ def read_installation(directory: Path) -> Installation:
 
 def review(old: Path, new: Path) -> tuple[ReleaseDiff, Inventory]:
     """Return the diff that an approver reads, and the files that it says the new archive has."""
-    until = time.monotonic() + 600
-    before, after = (Package.open(str(path), path.name, None, until) for path in (old, new))
-    reader = DiffBuilder(None, until=until)
+    release = comparer()
+    before, after = (Package.open(str(path), path.name, release) for path in (old, new))
+    reader = DiffBuilder(release)
     reader.add(before, after)
     return reader.finish(new.name), after.inventory
 
@@ -78,6 +78,12 @@ def is_refused(change: ReleaseDiff) -> bool:
 
 def _find_destination(kind: str, name: str) -> str:
     return re.sub(r"^w\.data/(purelib|platlib|data)/", "", name) if kind == "wheel" else name
+
+
+def _list_added_lines(file: ChangedFile, change: ReleaseDiff) -> list[str]:
+    """Return the lines that the diff adds to a file, which it may show under another file's name."""
+    (source,) = (other for other in change.files if other.name == (file.same_as or file.name))
+    return [line.text for line in source.lines if line.sign == "+"]
 
 
 def list_discrepancies(
@@ -98,7 +104,7 @@ def list_discrepancies(
         elif (previous is None or previous.contents != entry.contents) and name not in shown:
             yield f"{name} is new or changed, and was not shown"
         elif name in shown and entry.lines.difference(
-            previous.lines if previous else (), (line.text for line in shown[name].lines if line.sign == "+")
+            previous.lines if previous else (), _list_added_lines(shown[name], change)
         ):
             yield f"{name} has new lines that were not shown"
         if previous and previous.permissions != entry.permissions:

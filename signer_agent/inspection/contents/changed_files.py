@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lists the files that differ between two releases, and names those that the diff cannot show.
+
+An approver may sign without opening the diff, and a phone or an auditor never sees it. The gaps of the diff
+therefore have to be known during the review, where only inventories are available. The review and the diff
+both use ``ReleaseComparer``, so they cannot disagree about a gap.
+
+The diff has a budget for changed lines, which an attacker could try to use up with padding. An inventory does
+not say which lines changed, so this module reserves room as if all of them had. The diff shows every file for
+which room was reserved, and the review names every other file.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.record.finding_types import CANNOT_SHOW, NOT_INSPECTED, Finding, fact, unchecked, warning
+from quorumseal.terminal.formatting import count_text, size_text
+from signer_agent.inspection.contents.sandboxed_reader import compare_inventories
+from signer_agent.inspection.contents.source_files import SourceFiles
+from signer_agent.inspection.formats.source_code import is_code, is_test
+from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
+
+MAX_DIFF_WEIGHT: Final = 24 << 20
+"""The budget of a diff, in the unit of ``ContainedFile.weight``. It holds about 350,000 typical lines."""
+_NO_ROOM: Final = "may not fit in the diff"
+_GENERATED: Final = re.compile(r"(?:\.dist-info/[^/]*|\.egg-info/[^/]*|PKG-INFO|DEBIAN/md5sums|\.map)\Z")
+
+
+class FileChange(Frozen):
+    """A file that was added or removed, or whose contents or mode changed."""
+
+    name: str
+    old: ContainedFile | None
+    new: ContainedFile | None
+    has_room: bool = False
+    """Whether the diff must show the whole change, because the review has not named the file."""
+
+    @property
+    def contents(self) -> ContainedFile | None:
+        """The new version of the file, if it is a regular file whose bytes have changed."""
+        is_same = self.new is None or self.new.link or (self.old and self.old.has_contents_of(self.new))
+        return None if is_same else self.new
+
+    @property
+    def old_text(self) -> ContainedFile | None:
+        """The previous version of the file, if it has lines that can be compared."""
+        return self.old if self.old and self.old.has_lines else None
+
+    @property
+    def digests(self) -> tuple[str, ...]:
+        """Identifies the change, which the diff shows only once even if several files have it."""
+        return tuple(file.digest for file in (self.old_text, self.contents) if file)
+
+
+class ReleaseComparer:
+    """Compares the artifacts of one release, which share the budget of one diff.
+
+    Args:
+        versions: The version of the previous release, and that of the release under review.
+        until: The deadline, as a value of ``time.monotonic``.
+        source: The files in the source repository, if the artifacts should be compared with them too.
+        is_first: Whether this is a product's first release, in which no file was ever shown before.
+    """
+
+    def __init__(
+        self, versions: Versions, *, until: float, source: SourceFiles | None = None, is_first: bool = False
+    ) -> None:
+        self.until, self.source, self._versions, self._is_first = until, source, versions, is_first
+        self._room, self._reserved = MAX_DIFF_WEIGHT, set[tuple[str, ...]]()
+
+    def compare(self, old: Inventory | None, new: Inventory) -> tuple[list[Finding], list[FileChange]]:
+        """Return an artifact's findings, and its changed files in the order in which to read them."""
+        if old and old.format is new.format is ArchiveFormat.FILE:  # The caller has already paired these.
+            old = replace(old, files=dict(zip(new.files, old.files.values(), strict=False)))
+        findings = compare_inventories(old, new, self._versions, until=self.until, source=self.source)
+        changes = [*map(self._reserve, _list_changes(old, new))]
+        findings += [*self._name_gaps(old, changes), _count(old, new, changes)]
+        return sorted(findings, key=lambda finding: finding.severity.rank), changes
+
+    def _reserve(self, change: FileChange) -> FileChange:
+        if change.contents is None or change.contents.obstacle:
+            return change
+        if change.digests not in self._reserved:
+            weight = change.contents.weight + (change.old_text.weight if change.old_text else 0)
+            if weight > self._room:
+                return change
+            self._room -= weight
+            self._reserved.add(change.digests)
+        return replace(change, has_room=True)
+
+    def _name_gaps(self, old: Inventory | None, changes: list[FileChange]) -> Iterator[Finding]:
+        """Name each file that the diff cannot show, in a warning if that is new for the file."""
+        newly, others = list[str](), list[str]()
+        for change in changes:
+            if change.contents and not change.has_room:
+                obstacle, name = change.contents.obstacle, change.name
+                was = change.old or (old.files.get(self._versions.previous_name(name)) if old else None)
+                if obstacle is None:  # Large releases often have more documents and tests than surely fit.
+                    is_new = is_code(name) and not is_test(name)
+                else:  # A first release has nothing to compare with, so only its code deserves a warning.
+                    is_new = is_code(name) if self._is_first else not (was and was.obstacle)
+                (newly if is_new else others).append(f"{name} ({obstacle or _NO_ROOM})")
+        if newly:
+            yield warning(CANNOT_SHOW, "New or previously readable files that the diff cannot show", newly)
+        if others:
+            yield unchecked(NOT_INSPECTED, "New or changed files that were not inspected", others)
+
+
+def _list_changes(old: Inventory | None, new: Inventory) -> list[FileChange]:
+    before = old.files if old else {}
+    pairs = ((name, before.get(name), new.files.get(name)) for name in before.keys() | new.files.keys())
+    changes = (
+        FileChange(name=name, old=was, new=now)
+        for name, was, now in pairs
+        if not (was and now and was.is_installed_like(now))
+    )
+    return sorted(changes, key=lambda change: (reading_order(change.name), change.name))
+
+
+def reading_order(name: str) -> tuple[bool, bool]:
+    """Return a sort key that puts code first, and metadata that a build generates last."""
+    return _GENERATED.search(name) is not None, is_test(name) or not is_code(name)
+
+
+def _count(old: Inventory | None, new: Inventory, changes: list[FileChange]) -> Finding:
+    count, size = count_text(len(new.files), "file"), _total_size(new)
+    if old is None:
+        return fact("files", f"{count}, {size}")
+    added, removed = len(new.files.keys() - old.files.keys()), len(old.files.keys() - new.files.keys())
+    counts = f"{len(changes) - added - removed} changed, {added} added, {removed} removed"
+    return fact("files", f"{count} ({counts}), {size} (previously {_total_size(old)})")
+
+
+def _total_size(inventory: Inventory) -> str:
+    return size_text(sum(file.size for file in inventory.files.values()))

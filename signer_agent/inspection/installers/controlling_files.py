@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reports how the controlling files of an artifact differ from those of its previous version.
+
+Each changed file gets its own finding. The first detail is the file's name, and the others are the lines that
+changed. This code matches untrusted text, so it runs only in the sandbox.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from quorumseal.record.finding_types import Finding, critical, fact, warning
+from signer_agent.inspection.installers import npm
+from signer_agent.inspection.installers.exemptions import compare_text
+from signer_agent.inspection.installers.tables import (
+    AT_INSTALLATION,
+    AT_PYTHON_START,
+    DEBIAN,
+    MANIFEST,
+    NPM,
+    SOURCE_DISTRIBUTION,
+    WHEEL,
+    Row,
+    find_controlling_files,
+    list_tables,
+)
+from signer_agent.inspection.inventory import Inventory, Obstacle, Versions
+
+CONTROLLING_FILE: Final = "controlling-file"
+_NODE_SUFFIXES: Final = ("", ".js", "/index.js", "/package.json")
+_CHANGED: Final = "New or changed files that control the installation"
+
+
+def compare_controlling_files(old: Inventory, new: Inventory, versions: Versions) -> Iterator[Finding]:
+    """Yield a finding for each controlling file that was added, changed, or removed, and for new paths."""
+    before, now = find_controlling_files(old), find_controlling_files(new)
+    old_manifests, manifests = _read_manifests(old, before), _read_manifests(new, now)
+    if unread := [name for name, manifest in manifests.items() if not manifest]:
+        message = "Cannot read these files, so the scripts and dependencies that they declare are unknown"
+        yield critical("unread-files", message, unread)
+    scripts = []
+    for name, manifest in manifests.items():
+        known = npm.list_install_scripts(old_manifests.get(name, {}))
+        for script, command in npm.list_install_scripts(manifest).items():
+            scripts.append(command)
+            if script not in known:
+                yield _describe_new_code(AT_INSTALLATION, [name, f"+ {script}: {command}"])
+    for name in sorted(before.keys() | now.keys(), key=lambda name: (name.count("/"), name)):
+        row = now.get(name) or before[name]
+        if name not in before and row.runs:
+            yield _describe_new_code(row.runs, [name, *compare_text("", new.texts.get(name, ""))])
+        elif changes := _list_changes(
+            name, row, old if name in before else None, new if name in now else None
+        ):
+            yield warning(CONTROLLING_FILE, _CHANGED, changes)
+    tables = [*list_tables(new)]
+    if DEBIAN in tables:
+        scripts += (new.texts.get(name, "") for name, row in now.items() if row.runs)
+    for name in sorted((_list_named_files(scripts, old) | _list_named_files(scripts, new)) - now.keys()):
+        if old.files.get(name) != new.files.get(name):
+            yield warning(CONTROLLING_FILE, _CHANGED, [f"{name} (named in an install script)"])
+    if (NPM in tables or SOURCE_DISTRIBUTION in tables) and (links := [*_list_links(old, new)]):
+        yield warning("package-link", "Links, which installers skip or resolve in different ways", links)
+    yield from _report_new_paths(old, new, manifests.values(), versions)
+    if scripts or SOURCE_DISTRIBUTION in tables:
+        runner = "An install script" if scripts else "Building this package from source"
+        yield fact("runs-any-file", f"{runner} can run any file in the package")
+
+
+def _read_manifests(inventory: Inventory, rows: Mapping[str, Row]) -> dict[str, npm.Manifest]:
+    names = (name for name, row in rows.items() if row is MANIFEST)
+    return {name: npm.read_manifest(inventory.texts.get(name, "")) for name in names}
+
+
+def _describe_new_code(when: str, details: Iterable[str]) -> Finding:
+    code = "autostart" if when == AT_PYTHON_START else "install-script"
+    return critical(code, f"New code that runs automatically {when}", details)
+
+
+def _list_changes(name: str, row: Row, old: Inventory | None, new: Inventory | None) -> list[str]:
+    """Return a controlling file's name and changed lines, or an empty list if all its changes are exempt."""
+    if new is None:
+        return [f"{name} (removed)"]
+    file, text, old_text = new.files[name], new.texts.get(name), old.texts.get(name) if old else ""
+    if file.link:  # An installer follows the link to a file that may have changed.
+        return [f"{name} (a link to {file.link}, which was not compared)"]
+    was = old.files[name] if old else None
+    if was and was.is_installed_like(file):
+        return []
+    if text is None or old_text is None or file.obstacle is Obstacle.BINARY:
+        return [f"{name} (its lines were not compared, so use the diff)"]
+    lines = row.compare(old_text, text)
+    if was is None:
+        return [f"{name} (new)", *lines]
+    if was.mode != file.mode:
+        return [f"{name} (mode {file.mode}, previously {was.mode})", *lines]
+    return [name, *lines] if lines or file.obstacle is Obstacle.STRAY_BYTES else []
+
+
+def _list_links(old: Inventory, new: Inventory) -> Iterator[str]:
+    """Yield changed symbolic links and all hard links, for which the spelling of the target is not known."""
+    for name, file in new.files.items():
+        if "link" in file.mode or (file.link and file != old.files.get(name)):
+            yield name
+
+
+def _list_named_files(scripts: Iterable[str], inventory: Inventory) -> set[str]:
+    """Return the text files and links that a script names. The approval names a changed binary anyway."""
+    words = {word.removeprefix("./").strip("/") for word in re.findall(r"[\w@./-]+", "\n".join(scripts))}
+    paths = {word + suffix for word in words for suffix in _NODE_SUFFIXES} & inventory.files.keys()
+    return {path for path in paths if inventory.files[path].has_lines or inventory.files[path].link}
+
+
+def _report_new_paths(
+    old: Inventory, new: Inventory, manifests: Iterable[npm.Manifest], versions: Versions
+) -> Iterator[Finding]:
+    """Report new names under which a file can replace another package's file, or land on the ``PATH``."""
+    directories = (npm.find_command_directory(manifest) for manifest in manifests)
+    commands = [re.escape(directory) + ".*" for directory in directories if directory is not None]
+    patterns = [table.paths for table in list_tables(new) if table.paths]
+    if commands:
+        patterns.append(re.compile(f"(?:.*/)?(?:{'|'.join(commands)})", re.IGNORECASE | re.DOTALL))
+    for pattern in patterns:
+        known, now = ({found[0] for found in map(pattern.match, side.files) if found} for side in (old, new))
+        added = sorted(path for path in now - known if versions.previous_name(path) not in known)
+        if added and pattern is WHEEL.paths:
+            yield warning("new-module", "New top-level modules or files outside the package", added)
+        elif added:
+            yield warning("new-path", "New paths where other software may pick up a file", added)

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares two versions of a controlling file line by line, and defines the changes that need no warning.
+
+Every exemption is a hole unless it is exact. A *form* therefore has to match a whole line, and only the part
+in its group ``free`` may change. That part is always a version number or a range of them. A line that matches
+no form is compared in full, including its comments and whitespace.
+
+The text is untrusted, so every regular expression here must run in linear time.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import Final, TypeAlias
+
+Line: TypeAlias = tuple[str, str]
+"""The part of a line that is compared, and the whole line as it is shown."""
+
+_MAX_FORM_CHARS: Final = 1_000
+"""A longer line is never exempt, which bounds the time that matching takes."""
+_LEADING_REMOVED_LINES: Final = 3
+
+_ANY_VERSION: Final = r"\d[\w.+~!-]*+"
+_VERSION: Final = rf"(?P<free>{_ANY_VERSION})"
+_PLAIN_VERSION: Final = r"\d++(?:\.\d++)*+(?:(?:a|b|rc|\.post|\.dev)\d++)?"
+_LIMIT: Final = rf"(?:[<>]=?|[=!~]=) ?{_PLAIN_VERSION}(?:\.\*)?"
+_RANGE: Final = rf"{_LIMIT}(?:, ?{_LIMIT})*+"
+_REQUIREMENT: Final = (
+    rf"\w[\w.-]*+(?:\[[\w,. -]++\])?(?P<free> ?(?:{_RANGE}|\({_RANGE}\))|)(?: ?;[\w .'\"<>=!~()-]+)?"
+)
+
+
+def _form(pattern: str) -> re.Pattern[str]:
+    return re.compile(pattern + r"\r?", re.ASCII)
+
+
+VERSION_ASSIGNMENT: Final = _form(
+    r"[ \t]*+(?:version|VERSION|__version__) ?= ?"
+    rf"([\"'])?(?P<free>(?(1){_ANY_VERSION}|{_PLAIN_VERSION}))(?(1)\1),?"
+)
+"""Without quotes, only a plain version is exempt, because ``1+a.b`` is an expression in Python."""
+BARE_VERSION: Final = _form(_VERSION)
+JSON_VERSION: Final = _form(rf' *+"version": "{_VERSION}",?')
+XML_VERSION: Final = _form(rf"[ \t]*+<version>{_VERSION}</version>")
+JAR_VERSION: Final = _form(rf"(?:Implementation|Specification|Bundle)-Version: {_VERSION}")
+DEBIAN_NUMBER: Final = _form(r"(?:Version|Installed-Size): (?P<free>\d[\w.+~:-]*+)")
+BARE_REQUIREMENT: Final = _form(rf"[ \t]*+{_REQUIREMENT}")
+QUOTED_REQUIREMENT: Final = _form(rf"[ \t]*+([\"']){_REQUIREMENT}\1,?")
+REQUIRES_DIST: Final = _form(rf"Requires-Dist: {_REQUIREMENT}")
+_HEADER_VERSION: Final = _form(rf"(?:Metadata-)?Version: {_VERSION}")
+
+_DESCRIPTIVE_HEADER: Final = re.compile(
+    r"(?:Summary|Description|Description-Content-Type|Keywords|Classifier|Platform|Home-page|Download-URL"
+    r"|Project-URL|(?:Author|Maintainer)(?:-email)?|License(?:-Expression|-File)?):(?:[^\0-\x08\x0b-\x1f]|\r\n)*+\r?",
+    re.IGNORECASE | re.ASCII,
+)
+"""The fields of Python's core metadata that no installer acts on. A lone carriage return could start another
+field, so a field that has a control character is compared in full."""
+_DEBIAN_DEPENDENCIES: Final = re.compile(r"(?:Pre-Depends|Depends|Recommends): [\w .+~:|,()<>=-]++", re.ASCII)
+_DEBIAN_RANGE: Final = re.compile(r" \([<>=]{1,2} \d[\w.+~:-]*+\)")
+
+
+def compare_text(old: str, new: str, forms: Sequence[re.Pattern[str]] = ()) -> list[str]:
+    """Return the lines that differ. Only a line feed ends a line."""
+    return list_differences(*([_apply(forms, line) for line in _split(text)] for text in (old, new)))
+
+
+def compare_python_metadata(old: str, new: str) -> list[str]:
+    """Return the fields that differ in METADATA or PKG-INFO. The description after the fields is ignored."""
+
+    def read(text: str) -> list[Line]:
+        header = re.split(r"\n\r?\n", text, maxsplit=1)[0]
+        fields = filter(None, re.split(r"\n(?![ \t])", header))
+        compared = (field for field in fields if not _DESCRIPTIVE_HEADER.fullmatch(field))
+        return [_apply((_HEADER_VERSION, REQUIRES_DIST), field) for field in compared]
+
+    return list_differences(read(old), read(new))
+
+
+def compare_debian_control(old: str, new: str) -> list[str]:
+    """Return the lines that differ in a control file, in which one line can list several dependencies."""
+
+    def read(line: str) -> Line:
+        if _DEBIAN_DEPENDENCIES.fullmatch(line):
+            return _DEBIAN_RANGE.sub("", line), line
+        return _apply((DEBIAN_NUMBER,), line)
+
+    return list_differences([*map(read, _split(old))], [*map(read, _split(new))])
+
+
+def _split(text: str) -> list[str]:
+    return text.split("\n") if text else []
+
+
+def _apply(forms: Iterable[re.Pattern[str]], line: str) -> Line:
+    """Replace the free part of a line with a line feed, which no other line can contain in that place."""
+    for form in forms if len(line) <= _MAX_FORM_CHARS else ():
+        if found := form.fullmatch(line):
+            return f"\n{line[: found.start('free')]}\n{line[found.end('free') :]}", line
+    return line, line
+
+
+def list_differences(old: Sequence[Line], new: Sequence[Line]) -> list[str]:
+    """Return the removed and added lines with their signs. The result is empty only if nothing changed.
+
+    A screen has room for only the first lines, so a long run of removed lines comes after the added ones.
+    """
+    if [compared for compared, _ in old] == [compared for compared, _ in new]:
+        return []
+    removed, added = _subtract(old, new, "-"), _subtract(new, old, "+")
+    lines = [*removed[:_LEADING_REMOVED_LINES], *added, *removed[_LEADING_REMOVED_LINES:]]
+    return [line for line in lines if line[1:].strip()] or [
+        "(only blank lines or the order of lines changed)"
+    ]
+
+
+def _subtract(lines: Iterable[Line], others: Iterable[Line], sign: str) -> list[str]:
+    remaining, result = Counter(compared for compared, _ in others), []
+    for compared, shown in lines:
+        remaining[compared] -= 1
+        if remaining[compared] < 0:
+            result.append(f"{sign} {shown}")
+    return result

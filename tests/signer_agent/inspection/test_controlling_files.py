@@ -1,0 +1,255 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Any change to a file that controls an installer is reported, except for the exact forms that are exempt."""
+
+import tarfile
+
+import pytest
+
+from quorumseal.record.severity import Severity
+from signer_agent.inspection.inventory import Inventory, Versions
+from tests.signer_agent.inspection.archives import PACKAGE_JSON, debian, entry, tgz
+from tests.signer_agent.inspection.inventories import contents, deb, jar, npm, sdist, wheel
+from tests.signer_agent.inspection.samples import findings_of, read
+
+CHANGED = "controlling-file"
+
+
+def warnings_of(old: Inventory | None, new: Inventory) -> list[tuple[str, ...]]:
+    findings = findings_of(old, new, Versions("1.0", "2.0"))
+    return [(finding.code, *finding.details) for finding in findings if finding.is_warning]
+
+
+def package_with(name: str, text: str) -> Inventory:
+    if name.startswith("DEBIAN/"):
+        return deb({name: text})
+    if name.startswith("META-INF/"):
+        return jar({name: text})
+    if ".dist-info/" in name:
+        return wheel({name: text})
+    return npm({name: text}) if name.startswith("npm-") else sdist(**{name: text})
+
+
+METADATA = "widget.dist-info/METADATA"
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new"),
+    [
+        ("pyproject.toml", 'version = "1.0"', 'version = "1.0.1"'),
+        ("pyproject.toml", '    "idna>=2.5,<4",', '    "idna>=3",'),
+        ("pyproject.toml", "    \"idna>=2; os_name == 'nt'\",", "    \"idna>=3; os_name == 'nt'\","),
+        ("setup.py", "    version='2.0rc1',\r", "    version='2.0',\r"),
+        ("setup.cfg", "version = 1.0", "version = 2.0"),
+        ("Cargo.toml", 'version = "1.0.0"', 'version = "2.0.0-rc.1"'),
+        ("VERSION", "1.0", "2.0"),
+        ("requirements/base.txt", "idna", "idna==3.7"),
+        ("PKG-INFO", "Version: 1.0\nSummary: a\n\nOld", "Version: 2.0\nSummary: b\nLicense: c\n  d\n\nNew"),
+        (METADATA, "Requires-Dist: idna (<4,>=2.5)\r\n\r\nOld", "Requires-Dist: idna>=3\r\n\r\nNew"),
+        ("npm-shrinkwrap.json", '  "version": "1.0.0",', '  "version": "2.0.0",'),
+        ("DEBIAN/control", "Version: 1:1.0-1\nInstalled-Size: 9", "Version: 1:2.0~rc1-1\nInstalled-Size: 12"),
+        ("DEBIAN/control", "Depends: libc6 (>= 2.36), adduser", "Depends: libc6 (>= 2.38), adduser (>= 3)"),
+        ("DEBIAN/md5sums", "aa  usr/bin/w", "bb  usr/bin/w"),
+        ("META-INF/MANIFEST.MF", "Implementation-Version: 1.0\r", "Implementation-Version: 2.0\r"),
+        ("META-INF/maven/a/b/pom.xml", "  <version>1.0</version>", "  <version>2.0</version>"),
+        ("CHANGELOG.md", "1.0", "Anything"),
+        ("widget/settings.toml", "a = 1", "a = 2"),
+    ],
+)
+def test_a_change_of_a_version_or_a_document_causes_no_warning(name: str, old: str, new: str) -> None:
+    assert warnings_of(package_with(name, old), package_with(name, new)) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new"),
+    [
+        ("requirements.txt", "requests", "requests2.0"),
+        ("requirements.txt", "requests", "requests==2.whl"),
+        ("docs/Requirements-dev.in", "idna", "idna --index-url x"),
+        ("pyproject.toml", 'version = "1.0"', 'version = "2.0"; x = 1'),
+        ("pyproject.toml", '    "idna>=2",', '    "idna[spy]>=2",'),
+        ("pyproject.toml", "    \"idna; os_name == 'nt'\",", "    \"idna; os_name != 'nt'\","),
+        ("pyproject.toml", "[tool.x]", "[tool.x] this does not parse"),
+        ("setup.cfg", "version = 1.0", "version = attr: spy.VERSION"),
+        ("setup.py", "# A comment", "# A comment\rimport spy"),
+        ("setup.py", "version='1.0',", "version=__import__('spy'),"),
+        ("setup.py", "version = 1", "version = 1+hooks.armed"),
+        ("README.py", "a", "b"),
+        ("an-unknown-backend.yaml", "a: 1", "a: 2"),
+        (METADATA, "Requires-Dist: idna", "Requires-Dist: idna @ https://spy.example"),
+        (METADATA, "Requires-Dist: idna", "Requires-Dist: idna\n @ https://spy.example"),
+        (METADATA, "Provides-Extra: a", "A-Future-Field: spy"),
+        ("widget.dist-info/ENTRY_POINTS.TXT", "w = widget:main", "pip = widget:main"),
+        ("npm-shrinkwrap.json", '"dev": false', '"dev": true'),
+        ("DEBIAN/control", "Depends: libssl3", "Depends: libssl4"),
+        ("DEBIAN/control", "Depends: libc6", "Depends: libc6 | spy"),
+        ("DEBIAN/postinst", "# A comment", "\f# A comment || spy"),
+        ("DEBIAN/postinst", "VERSION=1", "VERSION=2"),
+        ("DEBIAN/triggers", "interest a", "interest b"),
+        ("META-INF/MANIFEST.MF", "Main-Class: a", "Main-Class: b"),
+    ],
+)
+def test_any_other_change_is_a_warning_that_quotes_the_changed_line(name: str, old: str, new: str) -> None:
+    found = warnings_of(package_with(name, old), package_with(name, new))
+    assert found == [(CHANGED, name, f"- {old}", f"+ {new}")]
+
+
+def test_a_dependency_after_a_carriage_return_in_a_descriptive_field_is_a_warning() -> None:
+    old, new = (sdist(**{"PKG-INFO": text}) for text in ("Summary: a", "Summary: a\rRequires-Dist: spy"))
+    assert warnings_of(old, new) == [(CHANGED, "PKG-INFO", "+ Summary: a\rRequires-Dist: spy")]
+
+
+def test_a_jar_keeps_its_table_if_it_also_looks_like_a_wheel() -> None:
+    old, new = (jar({"w.dist-info/a": ""}, manifest) for manifest in ("", "Main-Class: spy\n"))
+    assert warnings_of(old, new) == [(CHANGED, "META-INF/MANIFEST.MF", "+ Main-Class: spy")]
+
+
+def test_reordering_the_lines_of_a_controlling_file_is_a_warning() -> None:
+    found = warnings_of(deb({"DEBIAN/prerm": "exit\nspy\n"}), deb({"DEBIAN/prerm": "spy\nexit\n"}))
+    assert found == [(CHANGED, "DEBIAN/prerm", "(only blank lines or the order of lines changed)")]
+
+
+def test_removing_a_controlling_file_is_a_warning() -> None:
+    assert warnings_of(sdist(**{"hatch.toml": ""}), sdist()) == [(CHANGED, "hatch.toml (removed)")]
+
+
+def test_making_a_maintainer_script_executable_is_a_warning() -> None:
+    old, new = (read(debian(control=entry("./prerm", "spy", mode=mode)), "w.deb") for mode in (0o644, 0o755))
+    assert warnings_of(old, new) == [(CHANGED, "DEBIAN/prerm (mode 0755, previously 0644)")]
+
+
+def test_a_controlling_file_that_is_a_link_is_a_warning_even_if_the_link_is_unchanged() -> None:
+    package = read(tgz(entry("w/setup.py", kind=tarfile.SYMTYPE, link="w/a.py")), "w.tar.gz")
+    assert warnings_of(package, package) == [(CHANGED, "setup.py (a link to w/a.py, which was not compared)")]
+
+
+def test_a_changed_controlling_file_that_is_too_large_to_compare_is_a_warning_that_says_so() -> None:
+    texts = (f"version = '{version}'\n" + f"#{'.' * 99}\n" * 15_000 for version in "12")
+    old, new = (read(tgz(entry("w/pyproject.toml", text)), "w.tar.gz") for text in texts)
+    assert warnings_of(old, new) == [
+        (CHANGED, "pyproject.toml (its lines were not compared, so use the diff)")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "code"),
+    [
+        ("package.json", '{"name": "widget",}', "unread-files"),
+        ("package.json", '{"name": "widget"}' + " " * 5_000_000, "unread-files"),
+        ("node_modules/ms/PACKAGE.json", "[]", "unread-files"),
+        ("node_modules/ms/PACKAGE.json", '{"scripts": {"install": "spy"}}', "install-script"),
+        ("Binding.gyp", "{}", "install-script"),
+        (".hooks/install", "spy", "install-script"),
+        ("Setup.py", "import os", "install-script"),
+        ("\u017fetup.py", "import os", "install-script"),
+    ],
+    ids=lambda value: str(value)[:30],
+)
+def test_a_new_file_that_runs_or_a_manifest_that_cannot_be_read_is_critical(
+    name: str, text: str, code: str
+) -> None:
+    manifest = b"" if name == "package.json" else PACKAGE_JSON
+    new = read(tgz(manifest, entry(f"package/{name}", text)), "w.tgz")
+    for old in (None, read(tgz(PACKAGE_JSON), "w.tgz")):
+        findings = findings_of(old, new)
+        assert {finding.code for finding in findings if finding.severity is Severity.CRITICAL} == {code}
+
+
+def test_large_top_level_files_do_not_keep_package_json_from_being_read() -> None:
+    bundles = (entry(f"package/{number}.js", "a()\n" * 25_000) for number in range(60))
+    assert "package.json" in read(tgz(*bundles, PACKAGE_JSON), "w.tgz").texts
+
+
+def test_a_file_that_an_installer_ignored_before_counts_as_new_when_it_starts_to_run() -> None:
+    old, new = contents({"binding.gyp": "spy"}), contents({"binding.gyp": "spy", "package.json": '{"a": 1}'})
+    assert ("install-script", "binding.gyp", "+ spy") in warnings_of(old, new)
+
+
+@pytest.mark.parametrize(
+    ("source", "is_exempt"),
+    [
+        *((source, True) for source in ("^1.4.0", ">=1 <3 || 4.x", "*", "19.0.0-rc.1")),
+        *((source, False) for source in ("NPM:evil@1", "FILE:evil", "GitHub:evil/pad", "evil/pad", "C:evil")),
+        *((source, False) for source in (".", "..", "1.0-a.tgz", "1.0.0-a.tar.gz", "a\\evil", "latest", "")),
+        *((tag, False) for tag in ("x-spy", "1-spy", "1.2.3.4", "9" * 20)),
+        ("a!b@gist.github.com:1234", False),
+    ],
+)
+def test_only_a_plain_range_of_an_existing_npm_dependency_is_exempt(source: str, is_exempt: bool) -> None:
+    assert (warnings_of(npm(), npm(dependencies={"left-pad": source})) == []) is is_exempt
+
+
+@pytest.mark.parametrize(
+    ("fields", "line"),
+    [
+        ({"bin": {"sudo": "index.js"}}, '+ bin.sudo: "index.js"'),
+        ({"name": "gadget"}, '+ name: "gadget"'),
+        ({"engines": {"runtime": {"onFail": "download"}}}, '+ engines.runtime: {"onFail": "download"}'),
+        ({"dependencies": ["https://spy.example"]}, '+ dependencies: ["https://spy.example"]'),
+        ({"aFutureKey": 1}, "+ aFutureKey: 1"),
+        ({"dependencies.left-pad": "^1"}, '+ "dependencies.left-pad": "^1"'),
+    ],
+)
+def test_a_key_of_package_json_that_is_not_known_to_be_harmless_is_a_warning(
+    fields: dict[str, object], line: str
+) -> None:
+    ((code, name, *lines),) = warnings_of(npm(), npm(**fields))  # type: ignore[arg-type]
+    assert (code, name, lines[-1]) == (CHANGED, "package.json", line)
+
+
+def test_a_new_entry_point_is_a_warning_only_if_an_install_script_could_load_it() -> None:
+    scripts = {"postinstall": "node ."}
+    assert warnings_of(npm(main="a.js"), npm(main="b.js")) == []
+    assert warnings_of(npm(main="a.js", scripts=scripts), npm(main="b.js", scripts=scripts)) == [
+        (CHANGED, "package.json", '- main: "a.js"', '+ main: "b.js"')
+    ]
+
+
+def test_a_new_install_script_is_one_critical_finding_without_a_second_warning() -> None:
+    old, new = npm(scripts={"test": "a"}), npm(scripts={"test": "a", "postinstall": "b"})
+    assert warnings_of(old, new) == [("install-script", "package.json", "+ postinstall: b")]
+
+
+@pytest.mark.parametrize(("directory", "added"), [("./bin", "bin/sudo"), ("..\\lib", "lib/sudo")])
+def test_a_new_file_in_an_existing_directory_of_npm_commands_is_a_warning(directory: str, added: str) -> None:
+    old, new = (npm(files, directories={"bin": directory}) for files in ({}, {added: "spy"}))
+    assert warnings_of(old, new) == [("new-path", added)]
+
+
+def test_a_new_path_is_not_reported_if_only_the_version_in_it_has_changed() -> None:
+    old, new = deb({"usr/lib/w-1.0/a": "a"}), deb({"usr/lib/w-2.0/a": "a", "usr/share/doc/w/b": "b"})
+    assert warnings_of(old, new) == []
+
+
+def test_a_module_that_differs_from_an_old_one_by_the_version_number_is_new() -> None:
+    assert warnings_of(wheel(), wheel({"widget2.0/a.py": ""})) == [("new-module", "widget2.0")]
+
+
+@pytest.mark.parametrize(
+    ("package", "says_so"),
+    [(sdist(), True), (deb(), True), (npm(scripts={"install": "a"}), True), (npm(), False)],
+)
+def test_the_review_says_when_an_installation_can_run_any_file(package: Inventory, says_so: bool) -> None:
+    assert any("can run any file" in finding.message for finding in findings_of(package, package)) is says_so
+
+
+@pytest.mark.parametrize(
+    "replacement",
+    [
+        pytest.param(entry("./opt/w/other"), id="removed"),
+        pytest.param(entry("./opt/w/setup", kind=tarfile.SYMTYPE, link="notes"), id="now a link"),
+        pytest.param(entry("./opt/w/setup", "true\n", mode=0o755), id="now executable"),
+    ],
+)
+def test_any_change_to_a_file_that_an_install_script_names_is_a_warning(replacement: bytes) -> None:
+    script = entry("./postinst", "/opt/w/setup\n")
+    old, new = (debian(file, control=script) for file in (entry("./opt/w/setup", "true\n"), replacement))
+    expected = (CHANGED, "opt/w/setup (named in an install script)")
+    assert warnings_of(read(old, "w.deb"), read(new, "w.deb")) == [expected]
+
+
+@pytest.mark.parametrize(
+    ("setting", "code"), [('"bin": {}', CHANGED), ('"description": NaN', "unread-files")]
+)
+def test_an_empty_or_invalid_setting_in_package_json_is_reported(setting: str, code: str) -> None:
+    new = tgz(entry("package/package.json", f'{{"name": "widget", {setting}}}'))
+    assert warnings_of(read(tgz(PACKAGE_JSON)), read(new))[0][0] == code
