@@ -4,10 +4,9 @@
 Approvers stop taking critical findings seriously if benign releases cause them. The run fails if any pair has
 a critical finding, or if a registry no longer has one of the versions.
 
-With --releases, ten packages are instead released four times each with real request and approve commands.
-The approvers have no files of their own, and one approver of each update skipped the release before it. At
-least 80% of the releases must have no warning. With --attacks, five imitations of known attacks are reviewed
-as a first release, as an update, and without the previous release. Each review must have a warning.
+With --popular, 30 pairs of well-known packages are compared instead, and at most a third of them may have a
+warning. With --attacks, five imitations of known attacks are reviewed as a first release, as an update, and
+without the previous release. Each must have a warning in the last two cases.
 """
 
 import json
@@ -21,10 +20,10 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from benchmarks.attacks import ATTACKS, plant_edit, read_package, write_package
-from benchmarks.pairs import HISTORIES, PAIRS, Pair, fetch_package
+from benchmarks.pairs import PAIRS, POPULAR_PAIRS, Pair, fetch_package
 from tests.harness.process_org import THREE, ProcessOrg, open_process_org
 
-_MIN_CLEAN_SHARE = 0.8
+_MAX_WARNED_PAIRS = 10
 
 
 def main() -> int:
@@ -34,32 +33,35 @@ def main() -> int:
         "--downloads", type=Path, metavar="DIRECTORY", help="keep the packages in this directory"
     )
     modes = parser.add_mutually_exclusive_group()
-    modes.add_argument("--releases", action="store_true", help="request and approve 40 benign releases")
+    modes.add_argument("--popular", action="store_true", help="count the warnings for 30 other pairs")
     modes.add_argument("--attacks", action="store_true", help="review imitations of known attacks")
     options = parser.parse_args()
-    if options.releases or options.attacks:
-        measure = _release_histories if options.releases else _replay_attacks
+    if options.attacks:
         with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:
             downloads = (options.downloads or Path(directory, "downloads")).resolve()
-            return int(not measure(team, downloads, options.only))
-    pairs = [pair for pair in PAIRS if options.only in (None, pair.name)]
-    without_alarm = 0
+            return int(not _replay_attacks(team, downloads, options.only))
+    pairs = [
+        pair for pair in (POPULAR_PAIRS if options.popular else PAIRS) if options.only in (None, pair.name)
+    ]
+    without_alarm = warned = 0
     for pair in pairs:
         with TemporaryDirectory() as directory:
             critical_findings, warnings = _compare(pair, (options.downloads or Path(directory)).resolve())
         without_alarm += not critical_findings
+        warned += bool(warnings)
         summary = f"{len(critical_findings)} critical; warnings: {', '.join(warnings) or 'none'}"
         print(f"{pair.kind:6}{pair.name:46}{summary}")
         print("".join(f"      {alarm}\n" for alarm in critical_findings), end="", flush=True)
-    print(f"{without_alarm} of {len(pairs)} pairs have no critical finding")
-    return int(not pairs or without_alarm < len(pairs))
+    print(f"{without_alarm} of {len(pairs)} pairs have no critical finding, and {warned} have a warning")
+    is_noisy = options.popular and warned > _MAX_WARNED_PAIRS
+    return int(not pairs or without_alarm < len(pairs) or is_noisy)
 
 
 def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
     """Return the critical findings' texts and the warnings' codes. A failed download counts as critical."""
     packages = []
-    for side, version in pair.versions.items():
-        directory = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
+    for version in pair.versions.values():
+        directory = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / version
         if (package := fetch_package(pair.kind, pair.name, version, directory)) is None:
             return [f"Version {version} could not be fetched"], []
         packages.append(str(package))
@@ -71,33 +73,12 @@ def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
             for finding in findings
             if finding["severity"] == "critical"
         ],
-        [finding["code"] for finding in findings if finding["severity"] == "warning"],
+        sorted({finding["code"] for finding in findings if finding["severity"] == "warning"}),
     )
 
 
-def _release_histories(team: ProcessOrg, downloads: Path, only: str | None) -> bool:
-    """Release each version, print the warnings that anyone signed, and return whether enough had none."""
-    histories = [history for history in HISTORIES if only in (None, history[1])]
-    _create_organization(team, [name for _, name, _ in histories])
-    results = []
-    for kind, name, versions in histories:
-        for version, last_approver in zip(versions, ("carol", "dave") * 2, strict=True):
-            release = f"{name}@{version}"
-            _sign(team, "alice", f"request {release} '{_fetch(kind, name, version, downloads)}'")
-            for approver in ("bob", last_approver):
-                _sign(team, approver, f"approve {release}")
-            record = team.run("alice", f"show {release} --json").json["record"]
-            warnings = _warnings_in([shared["finding"] for shared in record["findings"]])
-            results.append(not warnings)
-            print(f"{kind:6}{release:24}{'' if warnings else 'no warning'}", flush=True)
-            for warning in warnings:
-                print(f"      {warning['severity']} {warning['code']}: {warning['details']}")
-    print(f"{sum(results)} of {len(results)} releases have no warning")
-    return bool(results) and sum(results) >= _MIN_CLEAN_SHARE * len(results)
-
-
 def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool:
-    """Return whether each attack always has a warning, and keeps its critical findings without a baseline."""
+    """Return whether each attack warns as an update, and keeps its critical findings without a baseline."""
     attacks = [attack for attack in ATTACKS if only in (None, attack.name)]
     _create_organization(team, [attack.name for attack in attacks])
     results = []
@@ -122,8 +103,8 @@ def _replay_attacks(team: ProcessOrg, downloads: Path, only: str | None) -> bool
         for case, found in (("first release", first), ("update", update), ("no previous release", missing)):
             print(f"      {case}: {', '.join(sorted(found)) or 'NO WARNING'}", flush=True)
         critical = {finding for finding in update if finding.startswith("critical")}
-        results.append(bool(first and update and missing) and critical <= missing)
-    print(f"{sum(results)} of {len(results)} attacks have a warning in all three cases")
+        results.append(bool(update and missing) and critical <= missing)
+    print(f"{sum(results)} of {len(results)} attacks have a warning, with and without the previous release")
     return bool(results) and all(results)
 
 

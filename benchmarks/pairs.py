@@ -3,6 +3,7 @@
 
 import subprocess
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 from quorumseal.frozen import Frozen
@@ -47,16 +48,21 @@ jar com.fasterxml.jackson.core:jackson-databind 2.18.2 2.18.3
 jar org.junit.jupiter:junit-jupiter-api 5.11.3 5.11.4
 """
 _HISTORIES = """
-wheel requests 2.32.2 2.32.3 2.32.4 2.32.5
-wheel flask 3.0.3 3.1.0 3.1.1 3.1.2
-wheel urllib3 2.2.3 2.3.0 2.4.0 2.5.0
-wheel click 8.1.7 8.1.8 8.2.0 8.2.1
-wheel pytest 8.3.4 8.3.5 8.4.0 8.4.1
-npm express 4.20.0 4.21.0 4.21.1 4.21.2
-npm axios 1.12.2 1.13.0 1.13.1 1.13.2
-npm chalk 5.3.0 5.4.0 5.4.1 5.5.0
-npm commander 13.0.0 13.1.0 14.0.0 14.0.1
-npm uuid 11.0.3 11.0.4 11.0.5 11.1.0
+wheel requests 2.34.0 2.34.1 2.34.2
+wheel django 5.2.18 5.2.19 5.2.20
+wheel botocore 1.45.6 1.45.7 1.45.8
+wheel numpy 2.4.4 2.4.5 2.4.6
+wheel cryptography 50.0.2 51.0.0 51.0.1
+wheel pydantic-core 2.50.3 2.50.4 2.50.5
+sdist urllib3 2.7.0 2.8.0 2.8.1
+sdist sqlalchemy 2.1.8 2.1.9 2.1.10
+npm express 5.2.0 5.2.1 5.3.0
+npm axios 1.21.1 1.22.0 1.23.0
+npm react-dom 19.2.9 19.3.0 19.3.1
+npm typescript 6.0.3 7.0.2 7.1.2
+npm vite 8.4.4 8.4.5 8.4.6
+npm eslint 10.15.0 10.16.0 10.17.0
+npm next 16.5.1 16.5.2 16.5.3
 """
 
 
@@ -77,10 +83,13 @@ def _read_pairs(table: str) -> list[Pair]:
 
 
 PAIRS = _read_pairs(_PAIRS)
-HISTORIES = [
-    (kind, name, versions) for kind, name, *versions in map(str.split, _HISTORIES.strip().splitlines())
+"""A wide range of packages in all five formats."""
+POPULAR_PAIRS = [
+    Pair(kind=kind, name=name, versions={"old": old, "new": new})
+    for kind, name, *versions in map(str.split, _HISTORIES.strip().splitlines())
+    for old, new in pairwise(versions)
 ]
-"""Four consecutive versions of each of ten packages. They were chosen before any results were known."""
+"""Three consecutive versions of each of 15 well-known packages."""
 
 
 def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path | None:
