@@ -84,7 +84,7 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
         AuditQuery("Warnings that approvers accepted, and their reasons", "request with accepted warnings",
               "requests with accepted warnings",
               f"{_REQUEST} accepted_by accepted_warnings approver_reasons findings findings_missing_from",
-              "Approved with warnings"),
+              "Approved despite critical findings"),
         warnings_report.list_warnings,
     ),
     "disagreements": (

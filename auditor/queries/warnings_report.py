@@ -16,7 +16,6 @@ from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachment_reader import (
     MISSING_FINDINGS,
     REVIEWER_SPECIFIC_WARNINGS,
-    WARNINGS_ABOUT_EXCEPTIONS,
     AttachmentSet,
 )
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
@@ -47,11 +46,11 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
             {shared.finding.code for shared in seen},
             Severity.UNKNOWN if unknown else Severity.FACT,
         )
-        # A waiver, a lift, and an overruled rejection are each reported once, by their own query.
-        # A warning about a rejection that the retries query does not report must not vanish from both.
-        is_overruled = (ceremony.release, ceremony.ended_at) in overruled
-        rejections = {"rejected", "rejected-before"}
-        if codes - WARNINGS_ABOUT_EXCEPTIONS - rejections or (codes & rejections and not is_overruled):
+        # Only a critical finding is an exception. An overruled rejection is one too, and is reported here
+        # unless the retries query reports it.
+        is_reported = (ceremony.release, ceremony.ended_at) in overruled
+        is_critical = any(shared.finding.severity is Severity.CRITICAL for shared in seen)
+        if is_critical or (codes & {"rejected", "rejected-before"} and not is_reported):
             severity = seen[0].finding.severity
         found = tuple(_quote(shared, "shown to") for shared in seen)
         row = describe_ceremony(
@@ -67,7 +66,7 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
             findings=found,
             findings_missing_from=unknown,
         )
-        unexplained = [f"No reason was recorded for {names_text(silent)}"] if silent else []
+        unexplained = [f"No reason was recorded for {names_text(silent)}"] if silent and is_critical else []
         details = (*unexplained, *_describe_unknown(unknown))
         yield replace(row, details=details, wrote=(*(quoted_reasons or row.wrote), *found))
 
@@ -171,4 +170,6 @@ def _describe_unknown(names: Sequence[str]) -> tuple[str, ...]:
 
 def _quote(shared: SharedFinding, lead: str) -> str:
     finding, who = shared.finding, names_text(shared.signed_by, limit=len(shared.signed_by))
-    return "\n".join([f"{lead} {who}, {finding.code}: {finding.message}", *finding.details])
+    return "\n".join(
+        [f"{lead} {who}, {finding.code}: {finding.message}", *finding.excerpt, finding.more_text]
+    ).rstrip("\n")

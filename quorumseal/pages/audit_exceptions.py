@@ -24,7 +24,7 @@ from quorumseal.terminal.record_screen import exceptions_of
 
 _HEADINGS: Final = {
     ExceptionKind.BREAK_GLASS: "Break-glass releases",
-    ExceptionKind.ACCEPTED_WARNINGS: "Approved with warnings",
+    ExceptionKind.ACCEPTED_WARNINGS: "Approved despite critical findings",
     ExceptionKind.WAIVER_OR_LIFT: "Waivers and lifts",
     ExceptionKind.EARLIER_REJECTION: "Approved after a rejection",
     ExceptionKind.HOLD_OR_REVOCATION: "Holds and revocations",

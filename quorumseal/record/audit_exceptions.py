@@ -8,8 +8,9 @@ only classifies requests, and its callers choose the words.
 from enum import Enum, auto
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attachment_reader import WARNINGS_ABOUT_EXCEPTIONS
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import ReleaseRecord, RequestRecord
+from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
 
 
@@ -27,15 +28,25 @@ def exception_kinds(record: ReleaseRecord, request: RequestRecord) -> list[Excep
     """Return the reasons why one of a record's requests is an exception, or none if it was not approved."""
     if request.end_reason is not EndReason.COMMITTED:
         return []
-    accepted = {code for approval in request.approvals for code in approval.accepted_warnings}
+    approvers = {approval.signer for approval in request.approvals}
+    accepted = (shared.finding for shared in request.findings if approvers.intersection(shared.signed_by))
     applies = {
         ExceptionKind.BREAK_GLASS: request.action is Action.BREAK_GLASS,
-        ExceptionKind.ACCEPTED_WARNINGS: bool(accepted - WARNINGS_ABOUT_EXCEPTIONS),
+        ExceptionKind.ACCEPTED_WARNINGS: any(map(is_exceptional, accepted)),
         ExceptionKind.WAIVER_OR_LIFT: bool(request.waivers or request.lifted_entries),
         ExceptionKind.EARLIER_REJECTION: request.action.releases and bool(earlier_objectors(record, request)),
         ExceptionKind.HOLD_OR_REVOCATION: not request.action.releases,
     }
     return [kind for kind in ExceptionKind if applies[kind]]
+
+
+def is_exceptional(finding: Finding) -> bool:
+    """Return whether accepting a finding is an exception.
+
+    Ordinary releases have warnings, so only a critical finding counts. The warning ``rejected`` counts too,
+    because it means that the approver overruled a colleague, and says nothing about the release's files.
+    """
+    return finding.severity is Severity.CRITICAL or finding.code == "rejected"
 
 
 def earlier_objectors(record: ReleaseRecord, request: RequestRecord) -> list[str]:

@@ -97,22 +97,24 @@ def play_week(people: CliOrg) -> None:
 
 
 @pytest.mark.slow
-def test_an_honest_week_has_five_exceptions_in_the_audit_and_on_the_dashboard(people: CliOrg) -> None:
+def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(people: CliOrg) -> None:
     play_week(people)
     report = people.run("alice", "audit check --json", exit_code=3).json
     assert {name: count for name, count in report["counts"].items() if count} == dict.fromkeys(
-        ("keys", "break-glass", "policies", "warnings", "waivers"), 1
+        ("keys", "break-glass", "policies", "waivers"), 1
     )
     assert (report["gaps"], len(report["changes"])) == ([], 5)
     screen = people.run("alice", "audit check", exit_code=3)
-    assert screen.out.startswith("! acme's log shows 5 exceptions")
+    assert screen.out.startswith("! acme's log shows 4 exceptions")
     for text in (
         "│ Ticket: INC-7",
-        "│ alice: It is a backport.",
         "Add pia as",
         "Add a release rule for gizmo",
     ):
         assert text in screen.text
+    # An accepted warning is not an exception, but it stays in the record.
+    assert "It is a backport." not in screen.text
+    assert "alice: It is a backport." in people.run("alice", "audit query warnings").text
     table = people.run("alice", "audit query releases --csv").out
     assert ("CHG-1" in table, "INC-7" in table) == (True, True)
 
@@ -121,10 +123,8 @@ def test_an_honest_week_has_five_exceptions_in_the_audit_and_on_the_dashboard(pe
         page = pages.get("/audit").text
         assert "CHG-1" in pages.get("/releases/widget/1.0").text
     for text in (
-        "The coordinator reports 5 exceptions",
+        "The coordinator reports 4 exceptions",
         "Break-glass releases 1",
-        "Approved with warnings 1",
-        "alice: It is a backport.",
         "Waivers and lifts 1",
         "Relaxed controls and recovery logs 1",
         "Lost or stolen keys 1",

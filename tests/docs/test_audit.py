@@ -38,7 +38,7 @@ def run_approval_guide(team: ProcessOrg) -> None:
         guide.run("bob", f"quorumseal {command}")
     team.run("carol", "approve widget@1.1 --yes")
 
-    accept = "--accept-warnings new-package --reason 'Parses durations.'"
+    accept = "--accept-warnings controlling-file --reason 'Parses durations.'"
     request(team, "1.2", f"--ticket CHG-1057 {accept}", 60, dependencies={"ms": "2.1.3"})
     guide.run("bob", "quorumseal approve widget@1.2")
     guide.run("carol", "quorumseal approve widget@1.2")
@@ -49,6 +49,19 @@ def run_approval_guide(team: ProcessOrg) -> None:
 
 
 def run_audit_guides(team: ProcessOrg) -> None:
+    accept = "--accept-warnings install-script --reason"
+    scripts = {"postinstall": "node build.js"}
+    request(
+        team,
+        "1.4",
+        f"{accept} 'Builds the native module.'",
+        60,
+        dependencies={"ms": "2.1.3"},
+        scripts=scripts,
+    )
+    team.run("bob", f"approve widget@1.4 --yes {accept} 'I read the script.'")
+    team.run("carol", f"approve widget@1.4 --yes {accept} 'Bob reviewed the script.'")
+
     guide = Guide("how-to/audit.md", team)
     team.run("alice", "policy edit --add-product gadget --yes")
     team.sign_proposal("bob")

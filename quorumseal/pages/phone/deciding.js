@@ -82,7 +82,8 @@ function drawFindings(findings) {
   const signed = findings.filter(({by}) => by.length), signers = [...new Set(signed.flatMap(({by}) => by))].sort()
   const draw = finding => element('li', '', icon(finding.severity), element('p', '', element(isWarning(finding) ? 'b' : 'span', '', visible(finding.message))),
     element('small', '', finding.by.length < signers.length ? listNames(finding.by) : ''),
-    ...finding.details.map(quote => element('blockquote', 'theirs', element('code', '', visible(quote)))))
+    ...excerptOf(finding).map(quote => element('blockquote', 'theirs', element('code', '', visible(quote)))),
+    ...finding.details.length > excerptOf(finding).length ? [element('blockquote', '', `and ${finding.details.length - excerptOf(finding).length} more`)] : [])
   return [
     ...section(['Findings on this phone'], findings.filter(({by}) => !by.length).map(draw)),
     ...section([`Reported by ${listNames(signers)} from their own review`], signed.map(draw)),
@@ -150,8 +151,9 @@ function drawReason(question) {
 
 function askToAcceptWarnings(task, shown, warnings) {
   const count = countOf(warnings.length, 'warning')
-  const [field, read] = drawReason(`Why do you accept ${warnings.length == 1 ? 'this warning' : 'these warnings'}?`)
-  showScreen(`Approve ${subjectOf(task)} with ${count}?`, subtitle('Your approval will record the warnings and your reason. Colleagues and auditors can see both.'),
+  const needsReason = warnings.some(({severity}) => severity == 'critical')
+  const [field, read] = needsReason ? drawReason(`Why do you accept ${warnings.length == 1 ? 'this warning' : 'these warnings'}?`) : ['', () => '']
+  showScreen(`Approve ${subjectOf(task)} with ${count}?`, subtitle(`Your approval will record the warnings${needsReason ? ' and your reason' : ''}, where colleagues and auditors can see them.`),
     ...drawTargets(task),
     ...section(['Warnings that you accept'], warnings.map(({severity, message}) => element('li', '', icon(severity), element('p', '', visible(message))))), field)
   offer(`Accept ${count} and approve`, () => approve(task, shown, read()), 'danger whole signs')

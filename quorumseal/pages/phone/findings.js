@@ -2,16 +2,20 @@
 
 const SEVERITIES = ['critical', 'warning', 'unknown', 'proved', 'claim', 'fact']
 const MAX_FINDINGS = 40
+const MAX_DETAILS = 3
+const MAX_WARNING_DETAILS = 16
+const MAX_LISTED_FILES = 2000
 const MAX_FINDING_CHARS = 200
 const COLLEAGUE_WARNED = 'colleague-warned'
 const SHORT_TEXT = /^\P{Cs}{0,200}$/u
 const FINDINGS = {
   _type: typeOf('findings'),
-  findings: listOf({code: NAME, severity: severity => SEVERITIES.includes(severity), message: SHORT_TEXT, details: listOf(SHORT_TEXT, 3)}, MAX_FINDINGS),
+  findings: listOf({code: NAME, severity: severity => SEVERITIES.includes(severity), message: SHORT_TEXT, details: listOf(SHORT_TEXT, MAX_LISTED_FILES)}, MAX_FINDINGS),
 }
 
 const isWarning = ({severity}) => severity == 'critical' || severity == 'warning'
 const isInformational = finding => !isWarning(finding) && finding.severity != 'unknown'
+const excerptOf = finding => finding.details.slice(0, isWarning(finding) ? MAX_WARNING_DETAILS : MAX_DETAILS)
 const isDetail = ({severity}) => severity == 'fact'
 const worstFirst = findings => [...findings].sort((one, other) => SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity))
 const namesOf = decisions => [...new Set(decisions.map(decision => decision.name))].sort()
@@ -81,9 +85,9 @@ function gatherFindings(task) {
   return worstFirst(found.values())
 }
 
-/** Return the findings attachment for an approval. It records what the page showed, and whose reviews that came from. */
+/** Return the findings attachment for an approval. It records what the page showed, and whose reviews that came from. Those reviews have all the details. */
 function writeFindings(task, shown) {
-  const reviewers = namesOf(reviewsOf(task)), all = shown.map(({by, ...finding}) => finding)
+  const reviewers = namesOf(reviewsOf(task)), all = shown.map(({by, ...finding}) => ({...finding, details: finding.details.slice(0, MAX_DETAILS)}))
   const last = [makeFinding('on-phone', 'fact', `Reviewed on a phone, which showed the findings of ${listNames(reviewers) || 'no other approver'}`)]
   if (all.length >= MAX_FINDINGS) {
     const omitted = all.splice(MAX_FINDINGS - 2)

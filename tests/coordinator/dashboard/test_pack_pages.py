@@ -25,7 +25,7 @@ def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
 def test_audit_pack_pages_have_no_scripts_and_a_modified_page_is_detected(export: str) -> None:
     assert "pack/pages/index.html" in run(export).out
     pages = {path.name: path.read_text() for path in Path("pack/pages").glob("*.html")}
-    assert "Approved with warnings <span>1" in pages["index.html"]
+    assert "Approved despite critical findings <span>1" in pages["index.html"]
     assert "audit check DIRECTORY --trust" in pages["index.html"]
     assert sum("postinstall" in html for name, html in pages.items() if name.startswith("release-")) == 1
     assert sum(f'href="{name}"' in pages["index.html"] for name in pages if name.startswith("release-")) == 1

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A request can name a ticket, and an approver who accepts a warning is asked why."""
+"""A request can name a ticket, and an approver who accepts a critical finding is asked why."""
 
 import pytest
 
 from quorumseal.statements.notes import RequestNotes, find_ticket
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, HOUR
+from tests.harness.documents import ARTIFACT, HOUR, subject
 from tests.signer_agent.releases.harness import revoke_dan
 
 pytestmark = pytest.mark.slow
@@ -57,12 +57,20 @@ def test_a_reapproval_keeps_the_ticket(people: CliOrg) -> None:
     assert tickets(people) == ["CHG-1", "CHG-1"]
 
 
-def test_an_approver_who_accepts_a_warning_must_say_why_at_a_terminal(people: CliOrg) -> None:
+def test_an_approver_accepts_a_warning_at_a_terminal_without_a_reason(people: CliOrg) -> None:
     people.org.release("2.0")
     people.run("rita", REQUEST)
+    assert "Why do you accept" not in people.run("alice", "approve widget@1.0", "yes").text
+    assert "alice approved (accepted 1 warning)" in people.run("bob", "show widget@1.0").text
+
+
+@pytest.mark.inspected
+def test_an_approver_who_accepts_a_critical_finding_must_say_why_at_a_terminal(people: CliOrg) -> None:
+    people.build(data := b"Rar!" + bytes(600), "widget.rar")
+    people.org.submit_request(artifacts=(subject("widget.rar", data),))
     assert people.refused("alice", "approve widget@1.0", "yes", "").code == "prompt.declined"
     result = people.run("alice", "approve widget@1.0", "yes", "\u202e", "It is a backport.")
-    assert "Why do you accept this warning?" in result.text
+    assert "Why do you accept the critical finding?" in result.text
     assert "must not contain invisible characters" in result.text
     people.run("carol", "approve widget@1.0 --reason 'Bob confirmed it.'", "yes")
     shown = people.run("bob", "show widget@1.0").text

@@ -131,7 +131,6 @@ def test_hiding_one_approval_and_duplicating_another_warns_of_too_few_reviews(
     phone.open(asked)
     assert "Only alice has reviewed" in phone.words
     phone.tap("Approve anyway…", "Warnings that you accept")
-    phone.write("Called rita.")
     phone.tap("Accept 1 warning and approve", "You approved")
     assert acme.accepted_warnings(asked) == {"too-few-looked"}
 
@@ -207,7 +206,6 @@ def test_a_flood_of_findings_hides_no_warning_and_the_signed_findings_stay_reada
     assert phone.words.count("Fine") == 50
     assert phone.words.index("alice did not report") < phone.words.index(FAILED.message)
     phone.tap("Approve anyway…", "Warnings that you accept")
-    phone.write("Called rita.")
     phone.tap("Accept 2 warnings and approve", "You approved")
     assert acme.accepted_warnings(asked) == {"tests-failed", "disagreement"}
 

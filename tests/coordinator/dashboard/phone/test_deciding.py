@@ -132,10 +132,19 @@ def test_the_page_warns_about_waivers_lifts_and_rejections(acme: PhoneRelay, pho
     own = "erin rejected this request The request waives these checks: scan The request lifts 1 hold or"
     assert f"Findings on this phone {own}" in phone.words
     phone.tap("Approve anyway…", "Warnings that you accept")
-    assert phone.tap("Accept 3 warnings and approve") == "Enter a reason."
-    phone.write("Called erin.")
     phone.tap("Accept 3 warnings and approve", "You approved")
     assert acme.accepted_warnings(asked) == {"rejected", "waiver", "lift"}
+
+
+def test_accepting_a_critical_finding_on_a_phone_needs_a_reason(
+    acme: PhoneRelay, phone: PhoneBrowser
+) -> None:
+    asked = acme.approve(acme.submit_request(), "alice bob", SCRIPT)
+    phone.open(asked)
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    assert phone.tap("Accept 1 warning and approve") == "Enter a reason."
+    phone.write("Called erin.")
+    phone.tap("Accept 1 warning and approve", "You approved")
     assert "Called erin." in [event.comment for event in acme.record(asked).timeline]
 
 
