@@ -81,7 +81,7 @@ def compare_manifests(old_text: str, new_text: str) -> list[str]:
 def _list_settings(manifest: Manifest, ignored: frozenset[str]) -> Iterator[tuple[str, Line]]:
     """Yield a key and a line for each setting, and for each entry of a setting that is an object."""
     for key, setting in manifest.items():
-        if key in ignored:
+        if key in ignored or (setting == {} and key in ("scripts", *_KEYS_WITH_RANGES)):
             continue
         entries = {(key, name): value for name, value in _as_object(setting).items()}
         for path, value in entries.items() or [((key,), setting)]:

@@ -253,3 +253,11 @@ def test_any_change_to_a_file_that_an_install_script_names_is_a_warning(replacem
 def test_an_empty_or_invalid_setting_in_package_json_is_reported(setting: str, code: str) -> None:
     new = tgz(entry("package/package.json", f'{{"name": "widget", {setting}}}'))
     assert warnings_of(read(tgz(PACKAGE_JSON)), read(new))[0][0] == code
+
+
+def test_a_first_install_script_in_an_empty_table_is_reported_only_once() -> None:
+    old, new = (
+        read(tgz(entry("package/package.json", f'{{"scripts": {scripts}}}')))
+        for scripts in ("{}", '{"install": "make"}')
+    )
+    assert warnings_of(old, new) == [("install-script", "package.json", "+ install: make")]
