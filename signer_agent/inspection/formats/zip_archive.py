@@ -140,7 +140,8 @@ def read_zip(descriptor: int, size: int, collector: FileCollector, file_name: st
     directory = _find_directory(descriptor, size)
     members = sorted(_list_members(descriptor, directory), key=lambda member: member.start)
     if file_name.endswith(".whl"):
-        _check_no_other_end(read_part(descriptor, 0, directory.start + directory.length))
+        # A false end record can begin in the last byte of the directory. The real one needs 8 bytes to match.
+        _check_no_other_end(read_part(descriptor, 0, directory.start + directory.length + 7))
     end = directory.start
     files_end, padding = _find_signing_block(descriptor, end) if file_name.endswith(".apk") else (end, 0)
     position = members[0].start if members else files_end
@@ -156,7 +157,8 @@ def read_zip(descriptor: int, size: int, collector: FileCollector, file_name: st
 def _check_no_other_end(chunks: Iterator[bytes]) -> None:
     """Reject a wheel with another zip anywhere in it, which uv installs if it dislikes the real directory."""
     for before, data in pairwise(chain([b""], chunks)):
-        _check_agreement(not re.search(rb"(?s)PK(?:\x05\x06(..)\1|\x06\x07.{16}PK\x05)", before[-24:] + data))
+        if re.search(rb"(?s)PK(?:\x05\x06(..)\1|\x06\x07.{16}PK\x05)", before[-24:] + data):
+            raise UnreadableArtifactError("the wheel contains another zip, which uv may install instead")
 
 
 def _find_signing_block(descriptor: int, end: int) -> tuple[int, int]:
@@ -296,8 +298,7 @@ def _read_extra_fields(extra: bytes, raw_name: bytes, *, padding: bytes) -> byte
     while at < end:
         _check_agreement(at + 4 <= len(extra))
         kind, length = struct.unpack_from("<2H", extra, at)
-        start, at = at, at + 4 + length
-        data = extra[start + 4 : at]
+        data, at = extra[at + 4 : at + 4 + length], at + 4 + length
         _check_agreement(at <= len(extra))
         if kind == _ZIP_64:
             _check_agreement(zip64 is None and length <= struct.calcsize("<3QL"))
@@ -305,7 +306,7 @@ def _read_extra_fields(extra: bytes, raw_name: bytes, *, padding: bytes) -> byte
         elif kind == _UNICODE_NAME:  # Python uses this name since version 3.12.
             if data != b"\1" + crc32(raw_name).to_bytes(4, "little") + raw_name:
                 raise AmbiguousArchiveError("the archive has two names for one file")
-        elif not _HARMLESS_EXTRA_FIELD.fullmatch(extra, start, at):
+        elif not _HARMLESS_EXTRA_FIELD.fullmatch(extra, at - length - 4, at):
             raise AmbiguousArchiveError(f"the archive has an unknown or malformed extra field, {kind:#06x}")
     return zip64
 

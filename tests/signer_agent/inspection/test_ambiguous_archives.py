@@ -71,7 +71,6 @@ AMBIGUOUS = {
     "a name that Python cuts short": ("w.whl", with_member("w/b.py\0.txt")),
     "a name in an undeclared encoding": ("w.whl", with_member("w/é.py", flags=0)),
     "a wheel in an alignment field": ("w.whl", with_member(extra=extra_field(0xD935, write_zip([HIDDEN])))),
-    "a stored wheel in a wheel": ("w.whl", with_member(data=write_zip([HIDDEN]), is_deflated=False)),
     "a signature that continues in a comment": (
         "w.zip",
         with_member(extra=extra_field(0x5855, b"..PK"), comment=b"\3\4"),
@@ -130,6 +129,12 @@ UNAMBIGUOUS = {
     "comments": write_zip([FIRST, Member("b", comment=b"a note"), METADATA], comment=b"a commit"),
     "a timestamp and alignment": with_member(extra=extra_field(0x5455, bytes(5)), padding=bytes(3)),
 }
+
+
+def test_a_wheel_with_another_zip_in_its_raw_bytes_is_refused() -> None:
+    wheel = with_member(data=write_zip([HIDDEN]), is_deflated=False)
+    assert "contains another zip" in read(wheel, "w.whl").incomplete
+    assert read(wheel, "w.jar").incomplete == ""
 
 
 @pytest.mark.parametrize("data", UNAMBIGUOUS.values(), ids=UNAMBIGUOUS)
