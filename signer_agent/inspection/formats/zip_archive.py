@@ -155,7 +155,7 @@ def read_zip(descriptor: int, size: int, collector: FileCollector, file_name: st
 
 
 def _check_no_other_end(chunks: Iterator[bytes]) -> None:
-    """Reject a wheel with another zip anywhere in it, which uv installs if it dislikes the real directory."""
+    """Reject a wheel with another zip anywhere in it, because uv may install that zip instead."""
     for before, data in pairwise(chain([b""], chunks)):
         if re.search(rb"(?s)PK(?:\x05\x06(..)\1|\x06\x07.{16}PK\x05)", before[-24:] + data):
             raise UnreadableArtifactError("the wheel contains another zip, which uv may install instead")

@@ -93,7 +93,11 @@ def _split(text: str) -> list[str]:
 
 
 def _apply(forms: Iterable[re.Pattern[str]], line: str) -> Line:
-    """Replace the free part of a line with a line feed, which no other line can contain in that place."""
+    """Return a line as it is compared and as it is shown.
+
+    If a form matches, the compared text omits the version or range. It is marked with line feeds, so that it
+    can never equal a line that matched no form.
+    """
     for form in forms if len(line) <= _MAX_FORM_CHARS else ():
         if found := form.fullmatch(line):
             return f"\n{line[: found.start('free')]}\n{line[found.end('free') :]}", line
