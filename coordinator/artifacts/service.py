@@ -190,8 +190,13 @@ class ArtifactService:
         return is_active and not all(digest in self._sizes for digest in hashes_of(ceremony.request))
 
     def sweep(self) -> float:
-        """Delete the files that are no longer needed, and return the seconds until the next sweep."""
+        """Delete the files that are no longer needed, and return the seconds until the next sweep.
+
+        A coordinator that may not sign deletes nothing. Its database may have been restored, and then lacks
+        the requests that need the newest files.
+        """
         with self._lock, _reporting_failures():
+            may_delete = self._writer.find_reason_not_to_sign() is None
             head, now = self._writer.head, self._writer.clock.now()
             if head is None or not self._writer.is_serving:
                 return _SWEEP_SECONDS
@@ -209,17 +214,17 @@ class ArtifactService:
                 (digest for digest in lists if sizes.get(digest, 0) <= MAX_SHIPPED_BYTES),
                 *(self._within_quota(files, sizes) for files in self._unapproved.values()),
             )
-            for digest in sizes.keys() - needed:
+            for digest in sizes.keys() - needed if may_delete else ():
                 self._store.delete(digest)
                 del sizes[digest]
             names, oldest = {f".{digest.hex()}" for digest in needed}, (now - MAX_PARTIAL_AGE).timestamp()
-            for partial in self._partials.glob("*/*"):
+            for partial in self._partials.glob("*/*") if may_delete else ():
                 with suppress(FileNotFoundError):  # Its upload has just been completed.
                     if partial.suffix not in names or partial.stat().st_mtime < oldest:
                         partial.unlink()
             for request in self._last_chunk_at.keys() - state.open_ceremonies.keys():
                 del self._last_chunk_at[request]
-            self._sizes, self._swept = sizes, version
+            self._sizes, self._swept = sizes, version if may_delete else None
         return _SWEEP_SECONDS
 
     def _within_quota(self, digests: Iterable[bytes], sizes: dict[bytes, int]) -> Iterator[bytes]:

@@ -17,6 +17,7 @@ from coordinator.artifacts.service import ArtifactService
 from coordinator.artifacts.store import DirectoryStore
 from coordinator.membership.membership import MAX_PROPOSALS_PER_CALLER
 from coordinator.process.limits import MIB
+from coordinator.storage.restore_detection import forget_location
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES
@@ -27,7 +28,7 @@ from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from tests.coordinator.artifacts.harness import LARGE, cancel, download, request_files, upload
 from tests.harness.agents import code_of
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
-from tests.harness.keys import secret
+from tests.harness.keys import key, secret
 
 pytestmark = pytest.mark.slow
 
@@ -372,3 +373,26 @@ def test_an_auditor_can_download_only_the_shipped_list_of_the_active_policy(org:
     assert (
         download(org, b"secret", by="erin") == upload_list(org, b"list", by="erin") == "storage.not_allowed"
     )
+
+
+def test_a_coordinator_that_may_not_sign_deletes_no_file_and_no_partial_upload(org: GrpcOrg) -> None:
+    """The storage has files of requests that were made after the backup from which the database came."""
+    upload(org, request_files(org, b"known"), b"known")
+    newer = sha256(b"newer").hexdigest()
+    (stored,) = (path for path in (org.artifact_directory / "sha256").rglob("*") if path.is_file())
+    files = [stored.with_name(newer), org.artifact_directory / "partial" / "rita" / f"{'0' * 64}.{newer}"]
+    with org.writer.storage.writing() as transaction:
+        forget_location(transaction.connection)
+    org.writer._is_head_known = False
+    org.writer.run(lambda _: None).result()
+    for file in files:
+        file.write_bytes(b"newer")
+    restart(org)
+    org.artifacts.sweep()
+    assert [file.exists() for file in files] == [True, True]
+
+    for name in "alice", "bob", "carol":
+        org.writer.record_witness_position(key(f"{name}/witness").id, None, 0)
+    org.writer.run(lambda _: None).result()
+    org.artifacts.sweep()
+    assert [file.exists() for file in files] == [False, False]
