@@ -44,11 +44,9 @@ def write_backup(database: str, file: Path, organization: str, *, replace: bool 
         raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
     is_older = read_version(database, organization) < VERSION
     with closing(Engines(database)) as engines, _draft(file) as draft:
-        if engines.file is None:
-            with closing(Engines(str(draft))) as copy:
-                copy_database(engines, copy)
-        else:
-            _copy_file(engines.file, draft, "mode=rw")
+        # Rows are copied instead of pages, because the free space in a page can still contain a key.
+        with closing(Engines(str(draft))) as copy:
+            copy_database(engines, copy)
         # The backup keeps its old schema so that the older program can use it. Validate an upgraded copy.
         if is_older:
             with _draft(file) as trial:

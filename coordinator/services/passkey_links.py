@@ -6,6 +6,8 @@ and a dashboard reader may be able to guess it. A link therefore contains a toke
 digest and the signer's name under a key that only the coordinator has. Only the notification to that signer
 contains the token. This prevents an outsider from reading findings, and prevents a requester from sending
 a signer the link of a decoy request in order to divert a rejection.
+
+Backups omit the key, so links stop working when the database is replaced.
 """
 
 import hmac
@@ -14,8 +16,9 @@ import threading
 from typing import Final
 
 from coordinator.services.context import ServiceContext
+from coordinator.storage.tables import SECRETS
 
-_KEY_NAME: Final = ("passkeys", "link key")
+_KEY_NAME: Final = (SECRETS, "passkey links")
 _KEY_BYTES: Final = 32
 _TOKEN_BYTES: Final = 16
 _key_lock = threading.Lock()

@@ -12,7 +12,7 @@ from coordinator.storage.engines import Engines
 from coordinator.storage.migrations import tables_of
 from coordinator.storage.postgresql import read_coordinators
 from coordinator.storage.restore_detection import forget_location
-from coordinator.storage.tables import attachments, identity, metadata
+from coordinator.storage.tables import SECRETS, attachments, identity, metadata, papers
 from quorumseal.errors import UserFacingError
 
 _ROWS_PER_READ: Final = 256
@@ -31,10 +31,10 @@ def copy_database(source_engines: Engines, target_engines: Engines) -> str | Non
         for table in tables_of(source.execute(select(identity.c.version)).scalar_one()):
             table.create(target)
             sent = 0
-            for rows in _read_rows(source, table):
+            for rows in read_rows(source, table):
                 target.execute(insert(table), [dict(zip(table.c.keys(), row, strict=True)) for row in rows])
                 sent += _checksum(rows)
-            if sent != sum(map(_checksum, _read_rows(target, table))):
+            if sent != sum(map(_checksum, read_rows(target, table))):
                 raise UserFacingError(
                     "backup.unusable",
                     f"the copy of the table {table.name} does not match the original",
@@ -62,9 +62,11 @@ def _move_tables_aside(connection: Connection) -> str | None:
     return schema
 
 
-def _read_rows(connection: Connection, table: Table) -> Iterator[Sequence[Row[Any]]]:
+def read_rows(connection: Connection, table: Table) -> Iterator[Sequence[Row[Any]]]:
+    """Yield a table's rows in batches, except for the keys among the key-value items."""
+    query = select(table).where(papers.c.kind != f"service {SECRETS}") if table is papers else select(table)
     batch_size = _ATTACHMENTS_PER_READ if table is attachments else _ROWS_PER_READ
-    return connection.execute(select(table).execution_options(yield_per=batch_size)).partitions()
+    return connection.execute(query.execution_options(yield_per=batch_size)).partitions()
 
 
 def _checksum(rows: Sequence[Row[Any]]) -> int:

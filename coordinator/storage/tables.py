@@ -83,6 +83,8 @@ papers: Final = Table(
     Column("name", Text, primary_key=True),
     Column("data", LargeBinary, nullable=False),
 )
+SECRETS: Final = "secrets"
+"""The service name under which keys are stored. Its key-value items never leave or enter a database."""
 
 _NAMES: Final = {
     "sqlite": "SELECT name FROM sqlite_master",

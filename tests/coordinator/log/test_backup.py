@@ -5,12 +5,18 @@ import sqlite3
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
+from typing import cast
 
 import pytest
+from sqlalchemy import select
 
 from coordinator.log.backup import examine_backup, restore_backup, write_backup
 from coordinator.log.head import load_head
+from coordinator.publishing.service_store import ServiceStore
+from coordinator.services.context import ServiceContext
+from coordinator.services.passkey_links import link_token
 from coordinator.storage.storage import Storage
+from coordinator.storage.tables import papers
 from tests.harness.database_org import DatabaseOrg, refuses
 
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
@@ -100,3 +106,15 @@ def test_an_unusable_backup_is_refused_and_leaves_the_database_unchanged(
     assert not [*tmp_path.glob(".*")]
     db_org.restart()
     db_org.check_stored()
+
+
+@pytest.mark.slow
+def test_a_backup_does_not_contain_the_key_of_the_phone_links(db_org: DatabaseOrg, tmp_path: Path) -> None:
+    store = ServiceStore(db_org.writer)
+    link_token(cast(ServiceContext, store), "sha256:00", "pia")
+    store.put_value("timestamps", "widget@1.0", b"a timestamp")
+    with db_org.writer.storage.reading() as transaction:
+        (key,) = (data for data in transaction.connection.scalars(select(papers.c.data)) if len(data) == 32)
+    write_backup(db_org.database, tmp_path / "backup", "acme")
+    assert key not in (tmp_path / "backup").read_bytes()
+    assert b"a timestamp" in (tmp_path / "backup").read_bytes()
