@@ -76,7 +76,6 @@ HEADINGS: Final[dict[type[JsonObject], str]] = {
     statement_notes.KeyBlock: "Key block",
     statement_notes.GoAhead: "Go-ahead",
     statement_notes.Receipt: "Receipt",
-    statement_notes.PublisherConfirmation: "Confirmation",
     CosignatureNote: "Cosignature note",
     EarlierReleases: "List of earlier releases",
     Enrollment: "Enrollment",
@@ -211,12 +210,11 @@ def test_the_example_envelopes_have_valid_signatures_on_the_example_payloads() -
     assert (invitation.code.hex(), opened.voucher.public) == (shown["code"], shown["public"])
 
 
-def test_the_example_cosignature_is_valid_and_the_confirmation_names_the_same_tree() -> None:
+def test_the_example_cosignature_is_valid() -> None:
     policy, body = read_example_policy(), example(CosignatureNote).to_json()
     entry = Entry(type=EntryType.NOTE, at=policy.expires, policy=policy.digest, body=body)
-    confirmation = read_payload(examples("Confirmation")[0], statement_notes.PublisherConfirmation)
 
-    assert open_cosignature(entry, policy.log).checkpoint.root == confirmation.tree
+    assert open_cosignature(entry, policy.log).witness == "acme/alice"
 
 
 def test_the_example_settings_state_the_digest_of_the_example_list_of_earlier_releases() -> None:

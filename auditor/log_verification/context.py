@@ -19,7 +19,6 @@ from auditor.log_verification.coordinator_violations import Violation
 from auditor.log_verification.replay import Replay, SignedLog
 from auditor.log_verification.temporary_store import AttachmentKind
 from quorumseal.kernel.signers import Key
-from quorumseal.policy.policy_config import witness_owner
 from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, leaf_hash, prove_inclusion
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
@@ -29,6 +28,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.replay.policy_lookup import LoggedPolicy
+from quorumseal.replay.stops import witness_owner
 from quorumseal.rpc.transfer_files import SplitViewProof
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.policy_settings import agent_keys_of

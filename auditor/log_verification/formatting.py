@@ -38,7 +38,6 @@ _REASONS: Final = {
     "statement.quota extensions": "all deadline extensions were used up",
     "statement.repeated": "the same statement was already in the log",
     "request.target_files": "a pattern of one of the product's targets matched no file",
-    "confirmation.stale mismatch": "the publisher confirmed a different policy or list of outcomes",
     "cosignature.not_needed": "its checkpoint is redundant or belongs to a different history",
 }
 

@@ -22,7 +22,6 @@ from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
 from quorumseal.proofs.log.signed_note import open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.replay import index_keys
 from quorumseal.replay.log_state import LogState, StagedEntry, apply_note, stage_entry, start_log
 from quorumseal.replay.statement_checks import open_declaration
 from quorumseal.rpc.transfer_files import Item, SplitViewProof
@@ -167,7 +166,7 @@ class Replay:
                 except QuorumsealError as error:
                     self.detector.report_invalid_note(error, entry, before)
                     return staged
-                if {index_keys.COSIGNATURES, index_keys.EARLIER_RELEASES}.isdisjoint(staged.labels):
+                if {"cosigned", "earlier_releases"}.isdisjoint(entry.body or {}):
                     self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
             case _:
                 pass  # The kernel has already verified all other entries.

@@ -155,7 +155,7 @@ class PageHandlers:
             size=state.size,
             shows_quotes=self._settings.behind_sign_in,
             critical_findings=tuple(
-                unconfirmed_texts(late) for late in state.unconfirmed if late.due <= self._snapshot.at
+                unconfirmed_texts(late) for late in state.lagging_publishers if late.due <= self._snapshot.at
             ),
         )
         page = render(template, frame, **values)

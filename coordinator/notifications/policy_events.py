@@ -62,11 +62,11 @@ def draw_policy_events(
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
     yield from _draw_backlog(state, history, at)
-    for pending in state.unconfirmed:
+    for pending in state.lagging_publishers:
         finding, next_step = unconfirmed_texts(pending)
         yield Notification(
             kind="publisher-unconfirmed",
-            about=f"{pending.publisher} {pending.since}",
+            about=f"{pending.owner} {pending.since}",
             at=pending.due,
             to=everybody(state),
             subject=finding,

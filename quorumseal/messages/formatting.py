@@ -15,8 +15,8 @@ from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.policy.fingerprints import digit_groups, fingerprint
 from quorumseal.policy.policy_config import SignerThreshold, administrators_of
 from quorumseal.policy.report_types import PolicyFact
-from quorumseal.replay.confirmations import PendingConfirmation
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.stops import LaggingAgent
 from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration
 from quorumseal.statements.policy_settings import (
     EVERYONE,
@@ -230,14 +230,14 @@ def target_text(target: Target) -> str:
     return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}{tags}"
 
 
-def unconfirmed_texts(pending: PendingConfirmation) -> tuple[str, str]:
-    """Return the critical finding about an overdue confirmation, and the next step."""
-    event = f"the policy change, revocation, or hold of {time_text(pending.since)}"
+def unconfirmed_texts(publisher: LaggingAgent) -> tuple[str, str]:
+    """Return the critical finding about a publisher that has long lacked a stop, and the next step."""
+    event = f"the rejection, hold, revocation, or policy of {time_text(publisher.since)}"
     next_step = (
         "If its agent is stopped, start it. If it is running, the coordinator may be hiding the change from "
         "it, so revoke its registry credentials and remove it as a witness."
     )
-    return f'The publisher "{pending.publisher}" has not confirmed {event}', next_step
+    return f'The publisher "{publisher.owner}" has not confirmed {event}', next_step
 
 
 def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:

@@ -11,11 +11,11 @@ from quorumseal.messages.policy_history import describe_policies
 from quorumseal.messages.policy_summary import Line, describe_settings
 from quorumseal.pages.audit_exceptions import AuditNote
 from quorumseal.policy.key_and_release_history import owners_in
-from quorumseal.policy.policy_config import witness_owner
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import all_policies, is_planned_log
+from quorumseal.replay.stops import witness_owner
 from quorumseal.statements.policy_settings import EVERYONE
 
 MAX_CHANGES: Final = 50

@@ -6,12 +6,12 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.pages.release_list import badge_of, is_routine
-from quorumseal.policy.policy_config import witness_owner
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import WITNESSED, TimelineEvent
+from quorumseal.replay.stops import witness_owner
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.record_screen import exceptions_of

@@ -9,6 +9,7 @@ from quorumseal.frozen import Frozen, field, replace
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
+from quorumseal.replay.stops import witness_owner
 from quorumseal.statements.policy_settings import EVERYONE, PolicySettings, require_settings
 
 ANYBODY: Final = "anybody"
@@ -87,11 +88,6 @@ def offline_keys_of(root: Root, policy: Policy) -> dict[str, tuple[Key, ...]]:
     everyday = {key.id for key in policy.keys}
     keys_of = {signer.name: [key for key in signer.keys if key.id not in everyday] for signer in root.signers}
     return {name: tuple(keys) for name, keys in keys_of.items() if keys}
-
-
-def witness_owner(witness: str) -> str:
-    """Return the name of the signer who runs a witness. Witness names have the form ``ORGANIZATION/NAME``."""
-    return witness.rpartition("/")[2]
 
 
 def witnesses_of(policy: Policy) -> SignerThreshold:

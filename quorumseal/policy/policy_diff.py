@@ -22,9 +22,10 @@ from quorumseal.kernel.signers import Key, SignerList, load_key
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import Owners
 from quorumseal.policy.key_share_holders import find_new_agents
-from quorumseal.policy.policy_config import administrators_of, witness_owner, witnesses_of
+from quorumseal.policy.policy_config import administrators_of, witnesses_of
 from quorumseal.policy.proposal_builder import ROOT_ROLE
 from quorumseal.policy.report_types import PolicyChange, PolicyFact, change
+from quorumseal.replay.stops import witness_owner
 from quorumseal.statements.policy_settings import (
     PolicySettings,
     agent_keys_of,

@@ -202,7 +202,7 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
             )
         case EntryType.NOTE:
             declaration = read_declaration(read_body(entry, Envelope).payload)
-            # Key blocks and confirmations are never indexed under a ceremony.
+            # Key blocks are never indexed under a ceremony.
             assert isinstance(declaration, RequestDeclaration)  # noqa: S101
             logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
             return replace(ceremony_state, declared=(*ceremony_state.declared, logged_declaration))

@@ -14,8 +14,12 @@ LOGS: Final = "logs"
 COMMITS: Final = "commits"
 STATUSES: Final = "statuses"
 BLOCKS: Final = "blocks"
-CONFIRMATIONS: Final = "confirmations"
+STOPS: Final = "stops"
+"""The key for rejections, the commit entries of holds and revocations, and all policies but the first."""
 COSIGNATURES: Final = "cosignatures"
+"""The key for the cosignatures of witnesses."""
+CONFIRMATIONS: Final = "confirmations"
+"""The key for the cosignatures of publishers and key share holders that are not witnesses."""
 EARLIER_RELEASES: Final = "earlier releases"
 GAPS: Final = "gaps"
 """The key for the first entry of a log if the store lacks earlier logs, or outcomes that the log inherits."""
@@ -96,14 +100,9 @@ def origin(name: str) -> str:
     return f"origin {name}"
 
 
-def confirmable(root: bytes) -> str:
-    """Return the key for the last entry of a Merkle tree, if a publisher's confirmation was then pending."""
-    return f"confirmable {root.hex()}"
-
-
 def tree(root: bytes) -> str:
     """Return the key for the last entry of the Merkle tree with this root hash.
 
-    An entry gets this key only if a commit or status entry was waiting for cosignatures at that point.
+    An entry gets this key only if a commit, a status entry, or a stop was waiting for cosignatures.
     """
     return f"tree {root.hex()}"

@@ -22,7 +22,7 @@ from quorumseal.kernel.entries import Entry, EntryType, Outcome, read_body
 from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.kernel.witness_checks import (
     OutcomeSource,
     PolicyEntryBody,
@@ -36,7 +36,6 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Digest, Hash
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, Interruption, LoggedDeclaration, load_ceremony
-from quorumseal.replay.confirmations import PendingConfirmations, add_confirmation, expect_confirmations
 from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus, open_cosignature
 from quorumseal.replay.earlier_releases import check_earlier_releases
 from quorumseal.replay.extensions_and_reports import check_declaration
@@ -51,8 +50,15 @@ from quorumseal.replay.policy_lookup import (
     read_root,
 )
 from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
-from quorumseal.statements.notes import KeyBlock, PublisherConfirmation, RequestDeclaration, Unreadable
-from quorumseal.statements.policy_settings import PolicySettings, blocks_of, settings_of, unblocks_of
+from quorumseal.replay.stops import LaggingAgent, Shortfall, StopTracker, cosigners_of
+from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable
+from quorumseal.statements.policy_settings import (
+    PolicySettings,
+    blocks_of,
+    publishers_of,
+    settings_of,
+    unblocks_of,
+)
 from quorumseal.statements.size_limits import (
     MAX_REVOCATION_BYTES_PER_POLICY,
     MAX_STATUS_BYTES,
@@ -80,8 +86,7 @@ class LogState(Frozen):
     votes: tuple[BlockVote, ...]
     """The votes to block keys that were cast under the active policy, including expired votes."""
     cosignatures: CosignatureTracker
-    unconfirmed: PendingConfirmations
-    """The publishers that have not confirmed the latest policy, revocation, or hold."""
+    stops: StopTracker
     policy_bytes: int
     """How much of a bundle or status file is used by the roots, the policy, and the proofs, at most."""
     outcome_bytes: int
@@ -123,12 +128,28 @@ class LogState(Frozen):
         return request.action is not Action.REVOKE or used <= MAX_REVOCATION_BYTES_PER_POLICY
 
     def needs_cosignature_from(self, name: str) -> bool:
-        """Return whether a commit or status entry is waiting for a cosignature from the named witness."""
-        tracker, witnesses = self.cosignatures, self.policy.log.witnesses
+        """Return whether a commit, a status entry, or a stop is waiting for a cosignature under this name."""
+        tracker, lacks_stop = self.cosignatures, any(agent.name == name for agent in self.stops.lagging)
+        witnesses = (cosigners_of(self.policy) if lacks_stop else self.policy.log).witnesses
         return any(witness.name == name and witness.key.id not in self.blocked for witness in witnesses) and (
-            tracker.lacks_status(name, tracker.last_status)
+            lacks_stop
+            or tracker.lacks_status(name, tracker.last_status)
             or any(commit.awaits(name, self.witness_state.at) for commit in tracker.commits)
         )
+
+    def shortfalls(self, stop: StoredEntry) -> list[Shortfall]:
+        """Return who could still act against a stop, which is an entry with the index key ``STOPS``."""
+        is_policy = stop.entry.type is EntryType.POLICY
+        return self.stops.find_shortfalls(stop.position, self.policy, self.blocked, is_policy=is_policy)
+
+    def is_confirmed(self, stop: StoredEntry) -> bool:
+        """Return whether this log confirms a stop. A policy also needs the receipts of the signing hosts."""
+        return stop.position >= self.first and not self.shortfalls(stop)
+
+    @property
+    def lagging_publishers(self) -> list[LaggingAgent]:
+        """The publishers that lack a stop. Other agents that lack one are never a finding."""
+        return [agent for agent in self.stops.lagging if agent.owner in publishers_of(self.policy)]
 
     def invitations(self, *, at: datetime) -> list[tuple[str, Key]]:
         """Return the owner's name and the invitation key for each key block that lets its owner re-enroll."""
@@ -146,8 +167,8 @@ class StagedEntry(Frozen):
     def save(self, store: LogStore) -> LogState:
         """Add the entry to the store, and return the state after the entry."""
         state = self.state
-        tree = [index_keys.tree(state.witness_state.tree.root())] if state.cosignatures.is_waiting else []
-        tree += [index_keys.confirmable(state.witness_state.tree.root())] if state.unconfirmed else []
+        is_waiting = state.cosignatures.is_waiting or state.stops.lagging
+        tree = [index_keys.tree(state.witness_state.tree.root())] if is_waiting else []
         store.add(StoredEntry.of(state.size - 1, self.entry), (*self.labels, *tree))
         return state
 
@@ -255,7 +276,10 @@ def _stage_policy(
         size = outcome_bytes(witness_state.outcomes)
     else:
         inherited, size = old.inherited, old.outcome_bytes
-    unconfirmed = old.unconfirmed if old else ()
+    stops = StopTracker()
+    if old is not None:  # The first policy is not a stop, because no earlier one can be shown in its place.
+        stops = old.stops.with_policy(old.policy, policy, logged.position, entry.at)
+        labels.append(index_keys.STOPS)
     state = LogState(
         witness_state=_without_history(witness_state),
         signed=logged.signed,
@@ -267,8 +291,7 @@ def _stage_policy(
         blocked=blocked,
         votes=(),
         cosignatures=old.cosignatures.with_log(old.policy.log, policy.log) if old else CosignatureTracker(),
-        # The first policy needs no confirmation, because there is no earlier policy to show in its place.
-        unconfirmed=expect_confirmations(unconfirmed, policy, at=entry.at) if policy.history else (),
+        stops=stops,
         policy_bytes=logged.file_bytes,
         outcome_bytes=size,
     )
@@ -298,6 +321,9 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
         previous = state.open_ceremonies[digest]
         ceremony_state = replace(previous, ceremony=ceremony, chain=(*previous.chain, logged))
         labels.append(index_keys.statement(ceremony.decisions[-1].decision.digest))
+        if isinstance(ceremony.decisions[-1].decision, Rejection):
+            state = _with_stop(state, logged)
+            labels.append(index_keys.STOPS)
     else:
         ceremony_state, request = CeremonyState.of(ceremony, logged), ceremony.request
         version = index_keys.requests(request.product, request.version)
@@ -306,6 +332,10 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
             labels += [index_keys.releases(), index_keys.releases(request.product)]
     state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})
     return StagedEntry(state=state, entry=logged.entry, labels=tuple(labels))
+
+
+def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
+    return replace(state, stops=state.stops.with_stop(state.policy, logged.position, logged.entry.at))
 
 
 def _stage_final_entry(state: LogState, logged: StoredEntry) -> StagedEntry:
@@ -326,9 +356,8 @@ def _stage_final_entry(state: LogState, logged: StoredEntry) -> StagedEntry:
             labels += [index_keys.released(product), index_keys.released(product, request.version)]
             labels += {index_keys.released_file(product, file.digest.sha256) for file in request.artifacts}
         else:
-            labels += [index_keys.revocations(), index_keys.revocations(product)]
-            unconfirmed = expect_confirmations(state.unconfirmed, state.policy, at=entry.at)
-            state = replace(state, unconfirmed=unconfirmed)
+            labels += [index_keys.revocations(), index_keys.revocations(product), index_keys.STOPS]
+            state = _with_stop(state, logged)
         if request.action is Action.BREAK_GLASS:
             labels.append(index_keys.break_glass(product))
     return StagedEntry(
@@ -359,9 +388,6 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
             declaration, key, state.policy, state.root, state.votes, state.blocked, at=entry.at
         )
         state, label = replace(state, votes=votes, blocked=blocked), index_keys.BLOCKS
-    elif isinstance(declaration, PublisherConfirmation):
-        unconfirmed = add_confirmation(declaration, state.unconfirmed, state.witness_state, history)
-        state, label = replace(state, unconfirmed=unconfirmed), index_keys.CONFIRMATIONS
     else:
         ceremony = get_ceremony_state(declaration.request, state, history)
         label = index_keys.ceremony(declaration.request)
@@ -374,9 +400,9 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
 
 
 def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> StagedEntry:
-    """Credit a cosignature to the commit and status entries that it covers, or raise if none needs it."""
+    """Credit a cosignature to the commits, statuses, and stops that it covers, or raise if none needs it."""
     require(entry.ceremony is None, "note.misplaced")
-    cosignature, tracker = open_cosignature(entry, state.policy.log), state.cosignatures
+    cosignature, tracker = open_cosignature(entry, cosigners_of(state.policy)), state.cosignatures
     require(cosignature.key.id not in state.blocked, "key.blocked")
     require(
         cosignature.at <= entry.at + MAX_CLOCK_SKEW, "cosignature.time", dated=cosignature.at, now=entry.at
@@ -389,7 +415,8 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
     signed_at, witness = max(cosignature.at, entry.at), cosignature.witness
     commits = frozenset(commit.request for commit in covered if commit.awaits(witness, signed_at))
     tracker = tracker.with_commits_seen(cosignature.witness, commits)
-    lacks_any = tracker.lacks_status(witness, tracker.last_status)
+    is_witness = any(listed.name == witness for listed in state.policy.log.witnesses)
+    lacks_any = is_witness and tracker.lacks_status(witness, tracker.last_status)
     for status in history.find(index_keys.STATUSES, newest=1, before=end) if lacks_any else ():
         if status.entry.policy == state.policy.digest and tracker.lacks_status(
             cosignature.witness, status.position
@@ -398,9 +425,12 @@ def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> St
                 witness=cosignature.witness, status=status.position, note=state.size - 1
             )
             tracker = tracker.with_status_seen(cosigned_status, state.policy.log.threshold)
-    require(tracker != state.cosignatures, "cosignature.not_needed")
-    labels = (index_keys.COSIGNATURES, *map(index_keys.ceremony, sorted(commits)))
-    return StagedEntry(state=replace(state, cosignatures=tracker), entry=entry, labels=labels)
+    newest_stop = history.find(index_keys.STOPS, newest=1, before=end)
+    stops = state.stops.with_cosignature(witness, newest_stop[0].position) if newest_stop else state.stops
+    require((tracker, stops) != (state.cosignatures, state.stops), "cosignature.not_needed")
+    label = index_keys.COSIGNATURES if is_witness else index_keys.CONFIRMATIONS
+    labels = (label, *map(index_keys.ceremony, sorted(commits)))
+    return StagedEntry(state=replace(state, cosignatures=tracker, stops=stops), entry=entry, labels=labels)
 
 
 def get_ceremony_state(request: str, state: LogState, history: LogHistory) -> CeremonyState:
@@ -451,7 +481,7 @@ class Snapshot(Document, kw_only=True):
     blocked: frozenset[Digest]
     votes: tuple[BlockVote, ...]
     witnessing: CosignatureTracker
-    unconfirmed: PendingConfirmations | None = None
+    stops: StopTracker
     outcome_bytes: int
     revocation_bytes: int | None = None
 
@@ -471,7 +501,7 @@ def write_snapshot(state: LogState) -> bytes:
         blocked=state.blocked,
         votes=state.votes,
         witnessing=state.cosignatures,
-        unconfirmed=state.unconfirmed or None,
+        stops=state.stops,
         outcome_bytes=state.outcome_bytes,
         revocation_bytes=state.revocation_bytes or None,
     )
@@ -510,7 +540,7 @@ def read_snapshot(data: bytes, history: LogHistory) -> LogState:
         blocked=snapshot.blocked,
         votes=snapshot.votes,
         cosignatures=snapshot.witnessing,
-        unconfirmed=snapshot.unconfirmed or (),
+        stops=snapshot.stops,
         policy_bytes=logged.file_bytes,
         outcome_bytes=snapshot.outcome_bytes,
         revocation_bytes=snapshot.revocation_bytes or 0,

@@ -28,7 +28,6 @@ from quorumseal.statements.notes import (
     Extension,
     GoAhead,
     KeyBlock,
-    PublisherConfirmation,
     Receipt,
     Reminder,
     Report,
@@ -45,7 +44,6 @@ _DECLARATIONS: Final[tuple[type[Declaration], ...]] = (
     Receipt,
     GoAhead,
     KeyBlock,
-    PublisherConfirmation,
 )
 
 

@@ -26,7 +26,6 @@ from quorumseal.proofs.strict_json.objects import (
     Address,
     ArtifactName,
     Digest,
-    Hash,
     JsonObject,
     Name,
     text_format,
@@ -168,19 +167,7 @@ class KeyBlock(Statement, kw_only=True):
     reason: Digest | None = None
 
 
-class PublisherConfirmation(Statement, kw_only=True):
-    """A publisher's statement of which log it has seen. See ``confirmations``."""
-
-    TYPE = "https://quorumseal.dev/confirmation/v1"
-
-    policy: Digest
-    head: Digest
-    """The head (hash) of the list of outcomes, which depends on every commit entry so far."""
-    tree: Hash
-    """The root hash of the log's Merkle tree, which depends on every entry so far, including receipts."""
-
-
-Declaration: TypeAlias = RequestDeclaration | KeyBlock | PublisherConfirmation
+Declaration: TypeAlias = RequestDeclaration | KeyBlock
 """A statement that is stored in a note entry, outside any ceremony's hash chain."""
 
 

@@ -299,6 +299,12 @@ class _BlockLists(JsonObject):
     unblocks: frozenset[Digest] | None = None
 
 
+class _HolderList(JsonObject):
+    """The ``holders`` field of the settings, which decides whether a stop is confirmed."""
+
+    holders: KeyShareHolders
+
+
 class _TargetList(JsonObject):
     """The ``targets`` field of the settings, which verifiers also read from other versions' bundles."""
 
@@ -357,6 +363,13 @@ def agent_keys_of(policy: Policy) -> tuple[AgentKey, ...]:
     with suppress(QuorumsealError):
         return _AgentList.read(FieldReader(policy.notes)).agents
     return ()
+
+
+def holders_of(policy: Policy) -> KeyShareHolders | None:
+    """Return the holders of a policy's threshold key, if any, even if its other settings are unreadable."""
+    with suppress(QuorumsealError):
+        return _HolderList.read(FieldReader(policy.notes)).holders
+    return None
 
 
 def unblocks_of(policy: Policy) -> frozenset[str]:

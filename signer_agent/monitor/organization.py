@@ -58,8 +58,7 @@ def log_findings(state: LogState, *, at: datetime) -> Iterator[Finding]:
     if state.witness_state.at + MAX_LOG_AGE < at:
         text = "The log has had no entry for two days, so a revocation or a new target may be missing."
         yield cannot_tell(text)
-    for pending in (pending for pending in state.unconfirmed if pending.due <= at):
-        text, advice = unconfirmed_texts(pending)
+    for text, advice in (unconfirmed_texts(late) for late in state.lagging_publishers if late.due <= at):
         yield Finding(Severity.CRITICAL, f"{text}.", advice=advice)
 
 

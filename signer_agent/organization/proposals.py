@@ -58,7 +58,7 @@ from signer_agent.organization.shipped_changes import (
 )
 from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.signing import outdated_release_keys
-from signer_agent.signing.confirmations import await_confirmations
+from signer_agent.signing.confirmations import await_confirmations, unconfirmed_publishers
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -267,7 +267,7 @@ def report_proposal(
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
         answer["outdated_release_keys"] = outdated_keys
         answer["interrupted"] = [ceremony.release for ceremony in state.open_ceremonies.values() if adopted]
-        answer["unconfirmed"] = [pending.publisher for pending in agent.state.unconfirmed]
+        answer["unconfirmed"] = unconfirmed_publishers(agent)
         changes = {"differences": changes_to_json(review.differences), "void": review.invalidated}
         print_json({**answer, **changes, "stale": [*competing] if adopted else []})
         return

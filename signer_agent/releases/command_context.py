@@ -30,7 +30,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_request,
 )
-from signer_agent.signing.confirmations import await_confirmations
+from signer_agent.signing.confirmations import await_confirmations, unconfirmed_publishers
 from signer_agent.startup import open_agent
 
 STATE_CODES: Final = {
@@ -147,7 +147,7 @@ class CommandContext:
         if record is not None and record.is_stopped and self.agent.is_current:
             await_confirmations(self.agent, self.screen)
         if self.as_json:
-            unconfirmed = [pending.publisher for pending in self.agent.state.unconfirmed]
+            unconfirmed = unconfirmed_publishers(self.agent)
             print_json({"done": True, "record": plain(record), "unconfirmed": unconfirmed, **(more or {})})
             return ExitCode.DONE
         if not self.explain_transfer_file() and record is not None:

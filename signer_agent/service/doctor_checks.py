@@ -34,7 +34,7 @@ from signer_agent.home.home import AgentHome
 from signer_agent.publisher.publisher import own_targets
 from signer_agent.publisher.target_command import search_path
 from signer_agent.replica.errors import corrupted_replica_error, explain
-from signer_agent.replica.witness import find_witness_name
+from signer_agent.replica.witness import find_cosigner_name
 from signer_agent.signing import outdated_release_keys
 
 
@@ -138,7 +138,8 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
 
 def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
     agent.check_agent_key()
-    if find_witness_name(agent.state, agent.agent_key) is None:
+    name = find_cosigner_name(agent.state, agent.agent_key)
+    if all(witness.name != name for witness in agent.state.policy.log.witnesses):
         yield passed_check("Your agent is not a witness")
     elif agent.home.is_running:
         yield passed_check("Your agent is a witness, and it is running")
@@ -149,7 +150,7 @@ def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
 def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     require_readable(agent.state.settings)
     state, at = agent.state, datetime.now(UTC)
-    yield from (failed_check(*unconfirmed_texts(late)) for late in state.unconfirmed if late.due <= at)
+    yield from (failed_check(*unconfirmed_texts(late)) for late in state.lagging_publishers if late.due <= at)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
         yield failed_check(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)

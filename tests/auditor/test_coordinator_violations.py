@@ -13,12 +13,13 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.replay.key_blocks import keys_of
-from quorumseal.statements.notes import Extension, KeyBlock, PublisherConfirmation, RequestNotes
+from quorumseal.statements.notes import Extension, KeyBlock, RequestNotes
 from tests.auditor.harness import ask, auditable_org, check
+from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import secret
-from tests.harness.publishers import confirm, seen_in, with_targets
+from tests.harness.publishers import with_targets
 
 
 def force_approvals(org: InMemoryOrg, asked: Request, by: str = "alice carol") -> Request:
@@ -357,13 +358,14 @@ def test_the_audit_lists_a_renewed_approval_and_reports_a_false_renewal_as_a_vio
     assert "The coordinator accepted carol's approval" in violation["message"]
 
 
-def test_a_matching_confirmation_is_accepted_and_one_from_another_log_is_a_violation() -> None:
+def test_the_cosignature_of_a_publisher_is_accepted_and_one_from_another_log_is_a_violation() -> None:
     org = auditable_org(**with_targets())
-    stale = seen_in(org)
+    side = branch_of(org)
+    side.reject(side.submit_request(), "carol")
     org.change()
-    confirm(org)
+    org.cosign_checkpoint("pub")
     org.cosign_checkpoint()
     assert check(org).exit == 0
     org.change()
-    org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **stale), "pub").to_json())
-    assert "the publisher confirmed a different policy" in check(org).text
+    org.force("note", {"cosigned": side.cosignature("pub").decode()})
+    assert "belongs to a different history" in check(org).text

@@ -32,6 +32,7 @@ from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState, append_entry, outcomes_of
 from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.stops import cosigners_of
 from quorumseal.rpc.transfer_files import Item
 from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.approval_renewal import draft_resumed_request
@@ -257,10 +258,10 @@ class InMemoryOrg:
         return sign_checkpoint(self.state.checkpoint, secret(self.log_key))
 
     def cosignature(self, witness: str, *, at: datetime | None = None) -> bytes:
-        """Return the current signed checkpoint with this witness's cosignature, without submitting it."""
-        line = cosign(
-            self.state.checkpoint, secret(f"{witness}/witness"), f"acme/{owner(witness)}", at=at or self.now
-        )
+        """Return the current signed checkpoint with this agent's cosignature, without submitting it."""
+        names = {cosigner.name for cosigner in cosigners_of(self.state.policy).witnesses}
+        name = owner(witness) if owner(witness) in names else f"acme/{owner(witness)}"
+        line = cosign(self.state.checkpoint, secret(f"{witness}/witness"), name, at=at or self.now)
         return self.checkpoint() + line.encode()
 
     def cosign_checkpoint(self, witnesses: str = "alice") -> None:

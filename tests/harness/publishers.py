@@ -4,10 +4,9 @@
 from typing import Any, Final
 
 from quorumseal.frozen import replace
-from quorumseal.statements.notes import PublisherConfirmation
 from quorumseal.statements.policy_settings import PUBLISHERS, AgentKey, Target
 from tests.harness.documents import ARTIFACT, signer
-from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import key
 
 PYPI: Final = Target(
@@ -22,14 +21,3 @@ def with_targets(*targets: Target, **settings: Any) -> dict[str, Any]:
         "signers": (*POLICY.signers, signer("pub", PUBLISHERS, machine=True)),
         "notes": replace(SETTINGS, agents=agents, targets=targets or None, **settings).to_json(),
     }
-
-
-def seen_in(org: InMemoryOrg) -> dict[str, Any]:
-    """Return the fields of a confirmation of the organization's current log."""
-    log = org.state.witness_state
-    return {"policy": log.policy.digest, "head": log.head, "tree": log.tree.root()}
-
-
-def confirm(org: InMemoryOrg) -> None:
-    """Have the publisher ``pub`` confirm the current state of the log."""
-    org.declare(PublisherConfirmation, "pub", **seen_in(org))

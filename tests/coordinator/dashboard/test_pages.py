@@ -209,4 +209,4 @@ def test_every_page_reports_an_overdue_confirmation() -> None:
         org.wait(time)
         with showing(org) as pages:
             for path in ("/releases", "/people"):
-                assert ("has not confirmed the policy change" in pages.get(path).text) == is_reported
+                assert ("has not confirmed the rejection, hold" in pages.get(path).text) == is_reported

@@ -20,7 +20,7 @@ from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, witnessed_log
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.publishers import confirm, with_targets
+from tests.harness.publishers import with_targets
 
 SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
 MONDAY = datetime(2026, 11, 23, 9, tzinfo=UTC)
@@ -376,7 +376,7 @@ def test_everybody_is_told_when_a_publishers_confirmation_is_overdue() -> None:
     org.change()
     notifier.dispatch()
     assert notifier.dispatch(14 * MINUTE) == {}
-    confirm(org)
+    org.cosign_checkpoint("pub")
     assert notifier.dispatch(HOUR) == {}
     org.change()
     notifier.dispatch()

@@ -13,7 +13,6 @@ from quorumseal.replay.log_state import revocations_of
 from signer_agent.monitor.findings import Status
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import witnessed_log
-from tests.harness.publishers import confirm
 from tests.rules.delivery_helpers import report
 from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page, Registry, commit_of, content_of
 
@@ -400,7 +399,7 @@ def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: MonitorHa
     world.expect()
     world.org.wait(15 * MINUTE)
     world.expect("critical: *pub*")
-    confirm(world.org)
+    world.org.cosign_checkpoint("pub")
     world.expect()
 
 

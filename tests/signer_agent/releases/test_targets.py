@@ -15,7 +15,7 @@ from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, MINUTE, sign, subject
 from tests.harness.in_memory_org import POLICY, ROOT
-from tests.harness.publishers import PYPI, confirm, with_targets
+from tests.harness.publishers import PYPI, with_targets
 
 PRODUCTION = replace(PYPI, name="production", location=None, manual=True, break_glass=True)
 MONITORED = replace(PYPI, name="mirror", publisher=None)
@@ -23,7 +23,7 @@ PROMPT = (
     'Once approved, widget 1.0 will be published to production after "quorumseal publish" and '
     "widget-pypi (pypi:widget)."
 )
-FINDING = 'The publisher "pub" has not confirmed the policy change, revocation, or hold of'
+FINDING = 'The publisher "pub" has not confirmed the rejection, hold, revocation, or policy of'
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
 POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
 
@@ -149,15 +149,15 @@ def test_an_unconfirmed_change_is_a_finding_after_15_minutes_until_the_publisher
 
 @pytest.mark.slow
 def test_a_refused_confirmation_is_a_warning_and_is_retried(people: CliOrg) -> None:
-    def refuse(_: Envelope) -> None:
+    def refuse(_: bytes) -> None:
         raise QuorumsealError("coordinator.unreachable")
 
     people.org.change()
-    people.link.take = refuse
-    assert "could not confirm the log" in people.run("pub", "agent run --once").text
-    people.link.take = people.link.take_now
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(people.link, "cosign", refuse)
+        assert "cosignature may not have reached" in people.run("pub", "agent run --once").text
     people.run("pub", "agent run --once")
-    assert people.org.state.unconfirmed == ()
+    assert people.org.state.lagging_publishers == []
 
 
 @pytest.mark.slow
@@ -166,19 +166,19 @@ def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliO
         if Receipt.TYPE.encode() not in envelope.payload:
             people.link.take_now(envelope)
 
-    request = people.org.release()
+    request, publisher = people.org.release(), people.agent_factory.synced("pub")
     people.org.release(action="revoke")
     outcome = DeliveryOutcome.NOT_WITHDRAWN
     receipt = Receipt(
         signer="pub", signed_at=people.org.now, request=request.digest, target=PYPI.name, outcome=outcome
     )
-    people.agent_factory.synced("pub").outbox.add(sign(receipt, "pub"), ())
+    publisher.outbox.add(sign(receipt, "pub"), ())
     people.link.take = withhold_receipts
     people.run("pub", "agent run --once")
-    assert [pending.publisher for pending in people.org.state.unconfirmed] == ["pub"]
+    assert [pending.owner for pending in people.org.state.lagging_publishers] == ["pub"]
     people.link.take = people.link.take_now
     people.run("pub", "agent run --once")
-    assert not people.org.state.unconfirmed
+    assert not people.org.state.lagging_publishers
 
 
 @pytest.mark.slow
@@ -189,8 +189,8 @@ def test_the_last_approval_of_a_revocation_or_hold_waits_for_the_publisher(
 ) -> None:
     def take(envelope: Envelope) -> None:
         people.link.take_now(envelope)
-        if is_running and people.org.state.unconfirmed:
-            confirm(people.org)
+        if is_running and people.org.state.lagging_publishers:
+            people.org.cosign_checkpoint("pub")
 
     people.org.release()
     people.org.submit_request(action=action)
@@ -218,20 +218,20 @@ def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: C
             raise QuorumsealError("format.unknown")
         people.link.take_now(envelope)
 
-    request = people.org.release()
+    request, publisher = people.org.release(), people.agent_factory.synced("pub")
     people.org.release(action="revoke")
     outcome = DeliveryOutcome.NOT_WITHDRAWN
     receipt = Receipt(
         signer="pub", signed_at=people.org.now, request=request.digest, target=PYPI.name, outcome=outcome
     )
-    people.agent_factory.synced("pub").outbox.add(sign(receipt, "pub"), ())
+    publisher.outbox.add(sign(receipt, "pub"), ())
     people.link.take = refuse_receipts
     people.run("pub", "agent run --once")
-    assert people.org.state.unconfirmed
+    assert people.org.state.lagging_publishers
     people.link.take = people.link.take_now
     people.run("pub", "agent run --once")
     assert people.org.ceremony_state_of(request).declarations(Receipt)
-    assert not people.org.state.unconfirmed
+    assert not people.org.state.lagging_publishers
 
 
 WITH_URL = with_targets(replace(MONITORED, location="npm:widget https://npm.acme.example/evil"))

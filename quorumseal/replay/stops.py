@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tracks who has received each stop, and decides whether a stop is confirmed.
+
+A *stop* is a rejection (including a cancellation), the commit entry of a hold or revocation, or any policy
+but the first. A malicious coordinator can log a stop on a branch that only its signer sees, and continue
+without it on another branch. To find the stop in one's own log therefore proves nothing.
+
+An agent *has* a stop if the reader's log contains that agent's cosignature on a checkpoint that includes the
+stop. An honest agent never leaves a branch that it has cosigned. A stop is *confirmed* once the agents that
+lack it can no longer act against it:
+
+1. The witnesses that lack it are fewer than the threshold, so no other branch gets a bundle or a status file.
+2. Every publisher has it. That includes a publisher that no target names, because a coordinator could
+   otherwise hide the policy that removes a publisher's last target.
+3. The key share holders that lack it are too few to sign with the release key.
+
+Publishers and holders cosign with their agent keys. Unless they are also witnesses, those cosignatures never
+count toward a bundle or a status file. A blocked key lacks every stop, because a thief cosigns any branch.
+
+A policy that changes the witnesses or their threshold needs every witness that it lists. Otherwise, a new
+witness could join a branch that lacks an earlier confirmed stop, and complete the threshold there.
+
+A stop in a finished log is never confirmed, because a recovery may have moved a witness to this branch after
+that witness had cosigned a release on another. Signing hosts have no log, so they confirm a policy with a
+receipt instead (see ``quorumseal.release_key.policy_receipts``).
+
+Only reports depend on confirmation. A stop takes effect as soon as it is logged.
+"""
+
+from collections.abc import Set
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.policy import LogConfig, Policy, Witness
+from quorumseal.proofs.strict_json.objects import JsonObject, Origin
+from quorumseal.statements.policy_settings import agent_keys_of, holders_of, publishers_of
+
+MAX_CONFIRMATION_TIME: Final = timedelta(minutes=15)
+"""How long a publisher may lack a stop before that becomes a critical finding."""
+
+
+class Shortfall(Frozen):
+    """Agents that could together still act against a stop, because none of them has it."""
+
+    names: frozenset[str]
+    """The names of the signers who run the agents."""
+    needed: int
+    """How many of these agents must receive the stop."""
+
+
+class LaggingAgent(JsonObject):
+    """An agent that lacks the newest stop."""
+
+    name: Origin
+    """The name under which the agent cosigns."""
+    position: int
+    """The agent has the stops before this position, and lacks all others."""
+    since: datetime
+    """When the agent fell behind. Later stops do not change this, so they cannot postpone a finding."""
+
+    @property
+    def owner(self) -> str:
+        return witness_owner(self.name)
+
+    @property
+    def due(self) -> datetime:
+        """The time from which it is a critical finding if this agent is a publisher."""
+        return self.since + MAX_CONFIRMATION_TIME
+
+
+class StopTracker(JsonObject):
+    """Tracks the agents that lack a stop. It is immutable, and each ``with_`` method returns a copy."""
+
+    lagging: tuple[LaggingAgent, ...] = ()
+    last_stop: int = 0
+    """The position of the newest stop, or 0 if there is none."""
+    last_witness_change: int = 0
+    """The position of the newest policy that changed the witnesses or their threshold, or 0."""
+
+    def with_stop(self, policy: Policy, position: int, at: datetime) -> "StopTracker":
+        """Record a stop, which nobody has yet. ``policy`` is the policy that is active after the stop."""
+        earlier = {agent.name: agent for agent in self.lagging}
+        names = sorted({name for members, _ in _groups_of(policy) for name in members})
+        lagging = (
+            earlier.get(name) or LaggingAgent(name=name, position=position, since=at) for name in names
+        )
+        return replace(self, lagging=tuple(lagging), last_stop=position)
+
+    def with_policy(self, old: Policy, new: Policy, position: int, at: datetime) -> "StopTracker":
+        """Record a policy change. An agent that is new, or has a new key, lacks all earlier stops too."""
+        kept = {cosigner.name for cosigner in {*cosigners_of(old).witnesses} & {*cosigners_of(new).witnesses}}
+        tracker = self.with_stop(new, position, at)
+        lagging = (agent if agent.name in kept else replace(agent, position=0) for agent in tracker.lagging)
+        witness_change = position if changes_witnesses(old.log, new.log) else self.last_witness_change
+        return replace(tracker, lagging=tuple(lagging), last_witness_change=witness_change)
+
+    def with_cosignature(self, name: str, stop: int) -> "StopTracker":
+        """Record that an agent has the stop at the position ``stop``, and all earlier stops."""
+        moved = (
+            replace(agent, position=max(agent.position, stop + 1)) if agent.name == name else agent
+            for agent in self.lagging
+        )
+        return replace(self, lagging=tuple(agent for agent in moved if agent.position <= self.last_stop))
+
+    def find_shortfalls(
+        self, position: int, policy: Policy, blocked: Set[str], *, is_policy: bool
+    ) -> list[Shortfall]:
+        """Return each group that could still act against the stop at a position, under the active policy."""
+        stolen = {cosigner.name for cosigner in cosigners_of(policy).witnesses if cosigner.key.id in blocked}
+        tests = [(members, enough, position) for members, enough in _groups_of(policy)]
+        if is_policy and self.last_witness_change:
+            # This also applies to later policies, which must not look confirmed while that change is not.
+            tests.append((tests[0][0], 1, min(position, self.last_witness_change)))
+        shortfalls = []
+        for members, enough, stop in tests:
+            lacking = members & (stolen | {agent.name for agent in self.lagging if agent.position <= stop})
+            if len(lacking) >= enough:
+                names = frozenset(map(witness_owner, lacking))
+                shortfalls.append(Shortfall(names=names, needed=len(lacking) - enough + 1))
+        return shortfalls
+
+
+def witness_owner(witness: str) -> str:
+    """Return the name of the signer who runs a witness. Witness names have the form ``ORGANIZATION/NAME``."""
+    return witness.rpartition("/")[2]
+
+
+def changes_witnesses(old: LogConfig, new: LogConfig) -> bool:
+    """Return whether two policies differ in their witnesses, their witnesses' keys, or their threshold."""
+    return ({*old.witnesses}, old.threshold) != ({*new.witnesses}, new.threshold)
+
+
+def cosigners_of(policy: Policy) -> LogConfig:
+    """Return the log's settings, with the publishers and the key share holders added to the witnesses.
+
+    The added agents cosign under their plain signer names. Never use the result to verify or build a proof.
+    """
+    (witnesses, _), *others = _groups_of(policy)
+    added = {name for members, _ in others for name in members} - witnesses
+    agents = (
+        Witness(name=agent.name, key=agent.key) for agent in agent_keys_of(policy) if agent.name in added
+    )
+    return replace(policy.log, witnesses=(*policy.log.witnesses, *agents))
+
+
+def _groups_of(policy: Policy) -> list[tuple[frozenset[str], int]]:
+    """Return each group that acts on releases, witnesses first, and how many of its members are enough."""
+    names = {witness_owner(witness.name): witness.name for witness in policy.log.witnesses}
+    groups = [
+        (frozenset(witness.name for witness in policy.log.witnesses), policy.log.threshold),
+        (frozenset(names.get(name, name) for name in publishers_of(policy)), 1),
+    ]
+    if holders := holders_of(policy):
+        groups.append((frozenset(names.get(name, name) for name in holders.names), holders.needed))
+    return groups
