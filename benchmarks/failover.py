@@ -78,12 +78,7 @@ class Deployment:
             with directory.settings_file.open("a") as settings:
                 settings.write(f'metrics = "127.0.0.1:{self._health_ports[machine]}"\n')
         self.coordinators = {machine: team.serve(machine) for machine in addresses}
-        joining = [
-            team.spawn(name, f"join {invitation} --new-key --no-passphrase --no-at-login --yes")
-            for name, invitation in created.json["invitations"].items()
-        ]
-        for process in joining:
-            team.finish(process)
+        team.join_initial_signers(created.json["invitations"])
         with Agent(AgentHome(self.home("alice"))) as agent:
             self.policy: Policy = agent.state.policy
         with (team.computer(_ONLINE_WITNESS) / "agent.log").open("a") as log:

@@ -129,7 +129,8 @@ def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, r
 def _measure_join(org: GeneratedHistory) -> None:
     print("\nA new agent joins the old organization: seconds and MiB", flush=True)
     invitation = org.team.run(OPERATOR, f"coordinator invite {_JOINER} --json").json["invitation"]
-    joining, _ = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase --no-at-login --yes")
+    code = org.team.code_option(VETERAN)
+    joining, _ = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase {code} --yes")
     listing, _ = _run(org, _JOINER, "list")
     seconds = format_result(joining.seconds + listing.seconds, _MAX_JOIN_SECONDS, 1)
     mib = format_result(max(joining.mib, listing.mib), _MAX_JOIN_MIB, 0)

@@ -21,8 +21,8 @@ EXAMPLE: Final = PROJECT / "examples/go-approver"
 def add_bob(org: ProcessOrg) -> None:
     """Add bob as the guide describes: with a classical key, and without making him a witness."""
     invitation = org.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
-    options = "--home approver --new-key --classical --no-passphrase --no-at-login --yes --json"
-    fingerprint = org.run("bob", f"join {invitation} {options}").json["agent_key"]
+    options = "--home approver --new-key --classical --no-passphrase --json"
+    fingerprint = org.join("bob", invitation, options).json["agent_key"]
     policy = org.run("alice", "policy show --toml").out
     policy = policy.replace("[witnesses]\n", '[witnesses]\nmembers = ["alice", "carol"]\n')
     (org.computer("alice") / "policy.toml").write_text(policy)

@@ -149,13 +149,19 @@ class _Demo:
         self._finish(
             _OPERATOR, self._start(_OPERATOR, [*init, "--listen", "127.0.0.1:0", "--demo", "--json"])
         )
-        invitations: Mapping[str, str] = json.loads(self._read_output(_OPERATOR))["invitations"]
+        invitations: Mapping[str, str] = json.loads(self._read_output(_OPERATOR, "out"))["invitations"]
         server = self._start(_OPERATOR, ["coordinator", "run"], stdout=subprocess.PIPE)
         if server.stdout is None or not server.stdout.readline():
             self._fail(_OPERATOR)
         self._show("alice, bob, and carol join and sign a policy that requires all three", "join INVITATION")
-        join = ["--new-key", "--no-passphrase", "--no-at-login", "--yes"]
-        waiting = {name: self._start(name, ["join", line, *join]) for name, line in invitations.items()}
+        enroll = ["--new-key", "--no-passphrase", "--yes", "--no-wait", "--json"]
+        self._run_together({name: ["join", line, *enroll] for name, line in invitations.items()})
+        # The agent that enrolled last reports the verification code, and the other two check it.
+        code = max(json.loads(self._read_output(name, "out"))["code"] or "" for name in invitations)
+        self._run_together({name: ["join", "--yes", "--code", code] for name in invitations})
+
+    def _run_together(self, commands: Mapping[str, Sequence[str]]) -> None:
+        waiting = {name: self._start(name, arguments) for name, arguments in commands.items()}
         while waiting:  # The processes wait for each other, so poll all of them to notice a failure at once.
             for name, process in list(waiting.items()):
                 try:
@@ -250,14 +256,15 @@ class _Demo:
     ) -> subprocess.Popen[bytes]:
         directory = str(self._homes / name)
         variables = {"QUORUMSEAL_HOME": directory, "QUORUMSEAL_DATA_DIR": directory, "PAGER": "cat"}
-        with self._output(name).open("wb") as output, _interrupts_deferred():
+        out, err = (self._homes / f"{name}.{stream}" for stream in ("out", "err"))
+        with out.open("wb") as output, err.open("wb") as errors, _interrupts_deferred():
             process = subprocess.Popen(  # noqa: S603 - this runs Quorumseal itself
                 [sys.executable, "-P", "-m", "quorumseal", *arguments],
                 cwd=cwd,
                 env={**os.environ, **variables},
                 stdin=None if at_terminal else subprocess.DEVNULL,
                 stdout=sys.stderr if at_terminal else stdout or output,
-                stderr=None if at_terminal else stderr or output,
+                stderr=None if at_terminal else stderr or errors,
             )
             self._processes.callback(_end, process)
         return process
@@ -266,16 +273,12 @@ class _Demo:
         if process.wait(seconds):
             self._fail(name)
 
-    def _output(self, name: str) -> Path:
-        return self._homes / f"{name}.txt"
-
-    def _read_output(self, name: str) -> str:
-        return self._output(name).read_text(errors="replace")
+    def _read_output(self, name: str, stream: str) -> str:
+        return (self._homes / f"{name}.{stream}").read_text(errors="replace")
 
     def _fail(self, name: str) -> NoReturn:
-        sys.stderr.write(
-            self._read_output(name)
-        )  # This is Quorumseal's own output, which is already escaped.
+        # This is Quorumseal's own output, which is already escaped.
+        sys.stderr.write(self._read_output(name, "out") + self._read_output(name, "err"))
         raise UserFacingError("demo.failed", f"The demo step for {name} failed", "See its output above.")
 
 

@@ -48,12 +48,7 @@ def play(directory: Path, files: Path, version: str, repository: Path) -> None:
         serve_from_image(team, files / f"quorumseal-{version}-image.tar") as invited,
     ):
         team.forks = False
-        joining = [
-            team.spawn(name, f"join {line} --new-key --no-passphrase --no-at-login --yes")
-            for name, line in invited.items()
-        ]
-        for process in joining:
-            team.finish(process)
+        team.join_initial_signers(invited)
         approve(team, files, version)
         rebuild(team, files, version, repository)
         download = team.computer("stranger")

@@ -31,7 +31,7 @@ from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys,
 from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_policy_context
-from signer_agent.organization.screens import TRANSFER_HINT, open_screen
+from signer_agent.organization.screens import TRANSFER_HINT, draw_code, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
@@ -44,7 +44,8 @@ the first policy. Anyone who joins later compares the code with a colleague.
 If you interrupt this command, run it again to continue.
 
 With --yes, it uses your existing SSH key, or creates a key if you have none.
---yes also requires --code, unless the coordinator runs on this computer."""
+--yes also requires --code. To get the code of the first policy without signing
+it, a script runs "join --yes --no-wait --json" for each initial signer."""
 
 _MAX_WAIT_SECONDS: Final = 3600
 _MAX_LINE_CHARS: Final = 4096
@@ -175,8 +176,14 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
 
 
 def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen, *, as_json: bool) -> None:
+    code = confirmation.first_code
     if as_json:
-        print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited})
+        print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited, "code": code})
+    elif code is not None and agent.settings.name in confirmation.awaited:
+        screen.say(Severity.WAITING, "Nothing was signed, because --yes also requires --code.")
+        draw_code(screen, "Check that every initial signer's agent shows this verification code:", code)
+        files = " --from FILE --out FILE" if agent.is_air_gapped else ""
+        screen.command("If they all do, sign:", agent.home.command(f"join --yes --code CODE{files}"))
     elif agent.is_air_gapped:
         screen.say(Severity.WAITING, TRANSFER_HINT)
         label = 'To continue, bring back the file from a colleague\'s "quorumseal fetch --log", and run:'

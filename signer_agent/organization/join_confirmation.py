@@ -11,6 +11,10 @@ This module also checks a verification code that the user received from a collea
 Everyone who joins later compares the log's size and root hash. If they compared only the policy, a malicious
 coordinator could give them a different history under the same policy (a split view), which their agent would
 then cosign.
+
+``--yes`` never replaces the comparison, because a malicious coordinator could then make a publisher deliver,
+or a monitor accept, the releases of an invented organization. There is no exception for a loopback address,
+which can be a tunnel, or for a demo policy, which the coordinator can invent like any other.
 """
 
 import os
@@ -37,7 +41,6 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.policy_lookup import all_policies, load_policy
-from quorumseal.rpc.addresses import is_loopback
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
@@ -58,7 +61,6 @@ from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
-_UNCHECKED: Final = "No verification code was compared, so the coordinator could have inserted its own keys."
 _SENT_CODE: Final = (
     "The verification code matches the one that came with the invitation. That proves something only if the "
     "code came from a colleague, and not from the operator or the coordinator."
@@ -72,6 +74,8 @@ class JoinConfirmation:
     Attributes:
         awaited: The people who still have to join or sign.
         waits_for: A phrase that describes what is pending, such as "alice and carol to join".
+        first_code: The verification code of the proposed first policy, once this agent has found its own keys
+            in that policy. A script compares it with the code that the other signers' agents report.
     """
 
     def __init__(
@@ -83,11 +87,14 @@ class JoinConfirmation:
         self._shown: str | None = None
         self.awaited: tuple[str, ...] = ()
         self.waits_for = ""
+        self.first_code: str | None = None
 
     def run(self, timeout_seconds: float) -> bool:
         """Poll until the organization exists, and then pin its root of trust. Return False on a timeout."""
         until, pause, reported = time.monotonic() + timeout_seconds, _FIRST_PAUSE_SECONDS, ""
-        while (state := self._agent.read_unconfirmed() or self._advance_setup()) is None:
+        while (
+            state := self._agent.read_unconfirmed() or self._advance_setup(waits=timeout_seconds > 0)
+        ) is None:
             if time.monotonic() >= until:
                 return False
             if self.waits_for != reported:
@@ -99,7 +106,7 @@ class JoinConfirmation:
         self._pin(state)
         return True
 
-    def _advance_setup(self) -> LogState | None:
+    def _advance_setup(self, *, waits: bool) -> LogState | None:
         """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""
         agent = self._agent
         pending = agent.transport.get_pending()
@@ -112,7 +119,7 @@ class JoinConfirmation:
         if agent.settings.key is not None and any(
             signer.name == agent.settings.name for signer in proposal.policy.signers
         ):
-            proposal = self._sign(proposal)
+            proposal = self._sign(proposal, waits=waits)
         self._wait_for(awaited_signers(proposal, None), "sign")
         return None if self.awaited else agent.read_unconfirmed()
 
@@ -120,7 +127,7 @@ class JoinConfirmation:
         self.awaited = names
         self.waits_for = f"{names_text(names)} to {to}" if names else "the coordinator"
 
-    def _sign(self, proposal: Proposal) -> Proposal:
+    def _sign(self, proposal: Proposal, *, waits: bool) -> Proposal:
         agent, settings, policy = self._agent, self._agent.settings, proposal.policy
         if self._shown == policy.digest:
             return proposal
@@ -129,6 +136,9 @@ class JoinConfirmation:
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
             raise UserFacingError("join.mismatch", reason, next_step, cause="policy")
         root = check_first_policy(proposal, settings.organization, settings.name, own_keys(agent), at=now())
+        self.first_code = format_verification_code(policy.digest)
+        if self._yes and self._code is None and not waits:
+            return proposal  # A script must be able to collect the code before anyone signs.
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
             self._confirm_first_policy(root, policy, signs=signs)
@@ -215,28 +225,16 @@ class JoinConfirmation:
         elif self._code is not None:
             self._screen.say(Severity.PROVED, "The verification code matches the one you gave.", indent=GAP)
         elif self._yes:
-            _check_may_skip_code(self._agent)
-            self._screen.say(Severity.UNKNOWN, _UNCHECKED)
+            reason = "Your agent does not trust this organization yet, because --yes also requires --code"
+            next_step = (
+                "Get the verification code from a colleague's screen, not from this one, and add --code CODE."
+            )
+            raise UserFacingError("join.code", reason, next_step)
         if signs:
             confirm(yes=self._yes)
         elif not self._yes and not is_confirmed("trust this organization"):
             reason = "Canceled. Your agent does not trust this organization yet"
             raise UserFacingError("prompt.declined", reason, "To finish joining, run the command again.")
-
-
-def _check_may_skip_code(agent: Agent) -> None:
-    """Refuse ``--yes`` without ``--code``, unless the coordinator runs on this computer, as in a demo.
-
-    Otherwise, a malicious coordinator could make an unattended agent cosign a split view, or have a publisher
-    deliver the releases of an organization that the coordinator invented. The address of an air-gapped agent
-    proves nothing, because the operator chose it and the agent never connects to it.
-    """
-    if agent.is_air_gapped or not all(map(is_loopback, agent.settings.coordinator.split(","))):
-        reason = "Your agent does not trust this organization yet, because --yes also requires --code"
-        next_step = (
-            "Get the verification code from a colleague's screen, not from this one, and add --code CODE."
-        )
-        raise UserFacingError("join.code", reason, next_step)
 
 
 def check_code_of_policy(code: str, policy: Policy) -> None:

@@ -79,14 +79,10 @@ def _create_organization(team: ProcessOrg) -> None:
     ):
         run_command(line.split())
     team.serve()
-    joining = []
-    for name, invitation in json.loads(answer.getvalue())["invitations"].items():
+    invitations = json.loads(answer.getvalue())["invitations"]
+    for name in invitations:
         write_agent_keys(team.computer(name) / ".quorumseal", name)
-        joining.append(
-            team.spawn(name, f"join {invitation} --key .quorumseal/signing.key --no-at-login --yes")
-        )
-    for process in joining:
-        team.finish(process)
+    team.join_initial_signers(invitations, "--key .quorumseal/signing.key")
     team.copy_to("consumer", team.computer("alice") / ".quorumseal/trust.json")
 
 

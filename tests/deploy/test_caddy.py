@@ -24,9 +24,7 @@ def deployment(team: ProcessOrg) -> Deployment:
     with (team.computer(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as settings:
         settings.write(f'approval_page = "{APPROVAL_PAGE}"\n')
     team.serve()
-    how = "--new-key --no-passphrase --no-at-login --yes"
-    for process in [team.spawn(name, f"join {line} {how}") for name, line in invitations.items()]:
-        team.finish(process)
+    team.join_initial_signers(invitations)
     team.computer("consumer")
     team.release("1.0", approvers="bob")
     eventually((deployment.published / BUNDLE).exists)

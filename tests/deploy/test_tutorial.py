@@ -63,11 +63,8 @@ def test_a_tag_and_three_approvals_put_a_package_on_the_index(team: ProcessOrg) 
         )
         team.serve()
 
-        joining = [
-            team.spawn(name, f"{line} --new-key --no-passphrase --no-at-login --yes")
-            for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown)
-        ]
-        *people, publisher = (team.finish(process).text for process in joining)
+        invitations = {name: line for line, name in re.findall(r"((\w+)@acme@\S+)", shown)}
+        *people, publisher = (result.text for result in team.join_initial_signers(invitations).values())
         assert ["git push origin HEAD v1.0" in text for text in people] == [True] * 3
         assert "add [publish.widget-pypi]" in publisher
         team.spawn("publisher", "agent run")

@@ -68,7 +68,7 @@ def test_approvers_see_and_save_attached_evidence(team: ProcessOrg) -> None:
 def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg) -> None:
     guide = Guide("how-to/rebuild.md", team)
     invitation = guide.run(OPERATOR, "quorumseal coordinator invite").split("quorumseal join ")[1].split()[0]
-    joined = guide.run("rebuilder", "quorumseal join", add=f"{invitation} --yes")
+    joined = guide.run("rebuilder", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
     guide.run("alice", "quorumseal policy show")
     policy = team.computer("alice") / "policy.toml"
     quorum = "quorum = { engineering = 1, release = 1, security = 1 }\n"
@@ -101,5 +101,5 @@ def test_a_signer_moves_to_a_security_key(team: ProcessOrg, monkeypatch: pytest.
             ssh.make_key(file, "ed25519-sk", "", "-w", authenticator)
             ssh.run("ssh-add", "-q", "-S", authenticator, file)
         guide.run("bob", "quorumseal key rotate")
-        guide.run("dan", "quorumseal join", add=f"{invite(team, 'dan')} --no-at-login --yes")
+        guide.run("dan", "quorumseal join", add=f"{invite(team, 'dan')} {team.code_option()} --yes")
     guide.check_all_ran()

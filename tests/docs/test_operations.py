@@ -34,7 +34,7 @@ def connect_witnesses(guide: Guide, team: ProcessOrg) -> None:
 
 def join_as_auditor(team: ProcessOrg) -> None:
     invitation = team.run(OPERATOR, "coordinator invite ada --auditor --json").json["invitation"]
-    team.run("ada", f"join {invitation} --no-at-login --yes")
+    team.join("ada", invitation, "")
 
 
 def replace_in(file: Path, old: str, new: str) -> None:

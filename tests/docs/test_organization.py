@@ -30,8 +30,7 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     [shown] = (example.output for example in read_examples(page) if "quorumseal join" in example.command)
     bob = RunningExample(team, "bob", Example(f"quorumseal join {invited['bob']} {PLAIN}", shown))
     eventually(lambda: "Waiting for" in bob.printed or bob.process.poll() is not None)
-    for other in [team.spawn(name, f"join {invited[name]} {PLAIN} --yes") for name in ("alice", "carol")]:
-        team.finish(other)
+    team.join_initial_signers({name: invited[name] for name in ("alice", "carol")})
     bob.finish()
 
     guide.run("alice", "echo hello")
@@ -59,11 +58,10 @@ def test_an_organization_is_created_from_a_policy_file(team: ProcessOrg) -> None
         guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address}")
     )
     team.serve()
-    others = [team.spawn(name, f"join {invited[name]} {PLAIN} --yes") for name in ("bob", "carol")]
-    guide.values["INVITATION"] = invited["alice"]
-    guide.run("alice", "quorumseal join", add=PLAIN)
-    for other in others:
-        assert "No verification code was compared" in team.finish(other).text
+    guide.values["INVITATION"] = invited.pop("alice")
+    alice = guide.start("alice", "quorumseal join", add=PLAIN)
+    team.join_initial_signers(invited)
+    alice.finish()
     guide.run("alice", "quorumseal policy show")
     guide.check_all_ran("quorumseal coordinator run")  # The harness started the coordinator.
 

@@ -49,7 +49,7 @@ def test_init_prints_a_workflow_for_the_job_in_the_guide(team: ProcessOrg, page:
 
 def test_a_job_can_be_added_to_an_existing_organization(team: ProcessOrg) -> None:
     guide = Guide("how-to/github-actions.md", team.create_organization())
-    join(guide, OPERATOR, "--yes")
+    join(guide, OPERATOR, f"{team.code_option()} --yes")
     team.stop()
     with (team.computer(OPERATOR) / DIRECTORY / "coordinator.toml").open("a") as settings:
         settings.write(guide.block("toml"))
@@ -85,7 +85,7 @@ def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> N
     guide, server = Guide("how-to/publisher.md", team.create_organization()), team.computer("publisher")
     directory = Guide("how-to/publish-directory.md", team)
     guide.values["--at-login"] = "--no-at-login"  # The test starts the agent itself, without systemd.
-    join(guide, "publisher", "--yes")
+    join(guide, "publisher", f"{team.code_option()} --yes")
     write_policy(team, tables=guide.block("toml"))
     guide.run("alice", "quorumseal policy edit")
     team.sign_proposal("bob")
@@ -149,7 +149,7 @@ def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(te
         guide.run("owner", "quorumseal monitor --shipped")
 
         change_policy(team, guide.block("toml").replace("https://pypi.acme.example", index.url))
-        join(guide, "monitor", "--yes")
+        join(guide, "monitor", f"{team.code_option()} --yes")
         settings = team.computer("monitor") / ".quorumseal/agent.toml"
         settings.write_text(f'fetch = ["{index.url}/"]\n{settings.read_text()}\n[monitor]\n')
         guide.run("monitor", "quorumseal monitor --accept")

@@ -21,7 +21,7 @@ def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
     team.create_organization()
     (team.computer("ci") / "ci-1.pem").write_text(vault.make_key("story-ci"))
     invitation = team.run(OPERATOR, "coordinator invite ci --json").json["invitation"]
-    join = f"join {invitation} --key hv:story-ci/1#ci-1.pem --no-at-login --yes"
+    join = f"join {invitation} --key hv:story-ci/1#ci-1.pem {team.code_option()} --yes"
     with vault.sealed():
         assert "is sealed" in team.run("ci", join, exit_code=3).text
     fingerprint = re.findall(r"(?:\d{5}-){9}\d{5}", team.run("ci", join, exit_code=None).text)[0]

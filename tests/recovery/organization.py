@@ -13,7 +13,7 @@ from tests.recovery.machines import OPERATOR, Machines
 from tests.recovery.model import ROLES, ROOT_THRESHOLD, Member, Model
 from tests.simulation.scenario import RandomScenario
 
-_NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase --no-at-login --yes"
+_NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase --no-at-login"
 CONSUMER: Final = "consumer"
 _ROOT_MEMBERS: Final = ("alice", "bob", "carol")
 _OTHER_MEMBERS: Final = ("dave", "erin", "frank")
@@ -107,11 +107,13 @@ class RecoveryScenario:
         command = f"coordinator init acme --policy policy.toml --address {address} --listen {address} --json"
         invitations = self.run(OPERATOR, command).json["invitations"]
         self.machines.start_coordinator()
+        code = None
         for member in members:
-            self.run(member, f"join {invitations[member.name]} {_NEW_LAPTOP_OPTIONS} --no-wait")
-        # The root members sign once everyone has enrolled, and the others finish once the root has signed.
-        for member in (*members, *self.model.available_root):
-            self.run(member, "join --yes --no-wait")
+            enrolling = f"join {invitations[member.name]} {_NEW_LAPTOP_OPTIONS} --yes --no-wait --json"
+            code = self.run(member, enrolling).json["code"]
+        # The others confirm the first policy before the root members sign it, and then everyone finishes.
+        for member in (*reversed(members), *members):
+            self.run(member, f"join --yes --no-wait --code '{code}'")
         self.issue_trust_file(members[0], "founding-trust.json")
         self.back_up()
 
@@ -119,7 +121,9 @@ class RecoveryScenario:
         """Set up a new laptop, by default with the operator's invitation, and return its fingerprint."""
         if invitation is None:
             invitation = self.run(OPERATOR, f"coordinator invite {member.name} --json").json["invitation"]
-        return str(self.run(member, f"join {invitation} {_NEW_LAPTOP_OPTIONS} --json").json["key"])
+        # The member confirms at the prompt. Asking a colleague for the code would update their replica.
+        joined = self.run(member, f"join {invitation} {_NEW_LAPTOP_OPTIONS} --json", types_yes=True)
+        return str(joined.json["key"])
 
     def issue_trust_file(self, member: Member, name: str) -> None:
         (self.machines.directory(CONSUMER) / name).write_text(self.run(member, "policy show --trust").out)

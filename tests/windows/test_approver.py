@@ -255,7 +255,7 @@ sys.exit(10 + is_confirmed("sign") + 2 * is_confirmed("repeat"))
 
 def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: ProcessOrg) -> None:
     invitation = org.run(OPERATOR, "coordinator invite bobby --json").json["invitation"]
-    joining = f"-m quorumseal join {invitation} --new-key --no-at-login --yes".split()
+    joining = f"-m quorumseal join {invitation} --new-key {org.code_option()} --yes".split()
     with closing(Terminal(org, *joining, machine="bobby")) as terminal:
         for prompt in ("Enter a passphrase", "Confirm the passphrase"):
             terminal.read_until(prompt)
@@ -268,7 +268,7 @@ def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: ProcessOrg) -> 
 
 def test_join_starts_the_agent_now_and_at_login(org: ProcessOrg, wine: Wine) -> None:
     invitation = org.run(OPERATOR, "coordinator invite bob-auditor --auditor --json").json["invitation"]
-    joining = org.spawn("bob-auditor", f"join {invitation} --at-login --yes")
+    joining = org.spawn("bob-auditor", f"join {invitation} --at-login {org.code_option()} --yes")
     assert joining.stdout is not None
     shown = joining.stdout.read()  # Wine passes standard error on to the agent, so that stream never ends.
     assert joining.wait(MAX_WAIT_SECONDS) == 0, shown
@@ -300,9 +300,8 @@ def test_a_key_in_the_ssh_agent_joins_and_approves(
         place = f"--address {org.address} --listen {org.address}"
         invited = org.run(OPERATOR, f"coordinator init acme {plan} {place} --json").json["invitations"]
         org.serve()
-        alice = org.spawn("alice", f"join {invited['alice']} --new-key --no-passphrase --no-at-login --yes")
-        org.run("bob", f"join {invited['bob']} --key {run('ssh-add', '-l').split()[1]} --no-at-login --yes")
-        org.finish(alice)
+        how = {"alice": "--new-key --no-passphrase", "bob": f"--key {run('ssh-add', '-l').split()[1]}"}
+        org.join_initial_signers(invited, how)
         before = len(requests)
         org.release("1.0", approvers="alice bob")
         assert org.state("1.0") == "approved"

@@ -18,8 +18,8 @@ def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
 def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     """Let a push by alice request a release in an existing organization. Return the address for --as-job."""
     line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
-    how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
-    joined = team.run(OPERATOR, f"join {line} {how} --json")
+    how = "--new-key --no-passphrase --home quorumseal-coordinator/pipelines --json"
+    joined = team.join(OPERATOR, line, how)
     policy = team.run("alice", "policy show --toml").out
     policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
     (team.computer("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))

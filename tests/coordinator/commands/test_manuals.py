@@ -104,10 +104,7 @@ def test_after_a_move_to_postgresql_a_copy_of_the_data_directory_runs_as_a_stand
     line = f"coordinator init acme --product widget --signer alice=a --signer bob=b --listen {first}"
     invited = team.run(OPERATOR, f"{line} --address {team.address} --json").json["invitations"]
     team.serve()
-    for joining in [
-        team.spawn(name, f"join {line} --new-key --no-passphrase --yes") for name, line in invited.items()
-    ]:
-        team.finish(joining)
+    team.join_initial_signers(invited)
     team.stop()
     team.run(OPERATOR, "coordinator backup move.backup")
     team.run(OPERATOR, f"coordinator restore move.backup --database {postgresql_url}")

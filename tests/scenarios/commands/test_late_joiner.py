@@ -19,7 +19,7 @@ def test_a_late_joiner_approves_from_the_recent_logs_and_revokes_an_old_release(
             team.sign_proposal("bob")
 
         invitation = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
-        joined = team.run("dave", f"join {invitation} --new-key --no-passphrase --no-at-login --yes")
+        joined = team.join("dave", invitation)
         assert "copy of the log begins on" in joined.text
         key = team.run("dave", "join --yes --json").json["key"]
         team.run("alice", f"policy edit --add dave=security --key {key} --yes")

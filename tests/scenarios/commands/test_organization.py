@@ -25,7 +25,7 @@ def give_status(team: ProcessOrg, answer: CommandResult) -> None:
 def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
-    joined = team.run("dave", f"join {line} {PLAIN} --json").json
+    joined = team.run("dave", f"join {line} {PLAIN} {team.code_option()} --json").json
     assert (
         team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code_and_cause
         == "key.unlisted"

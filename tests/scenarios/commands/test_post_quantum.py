@@ -31,11 +31,8 @@ def init_line(team: ProcessOrg) -> str:
 def join_all(team: ProcessOrg, invitations: dict[str, str], options: dict[str, str]) -> dict[str, str]:
     """Have everyone join, and return what each of them saw."""
     team.serve()
-    joining = {
-        name: team.spawn(name, f"join {line} {options.get(name, '')} --no-passphrase --no-at-login --yes")
-        for name, line in invitations.items()
-    }
-    screens = {name: team.finish(process).text for name, process in joining.items()}
+    keys = {name: f"{options.get(name, '')} --no-passphrase" for name in invitations}
+    screens = {name: result.text for name, result in team.join_initial_signers(invitations, keys).items()}
     team.copy_to("consumer", team.computer("alice") / ".quorumseal/trust.json")
     return screens
 

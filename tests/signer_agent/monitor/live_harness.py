@@ -122,7 +122,7 @@ class Auditor:
     def __init__(self, team: ProcessOrg, receiver: Receiver, fetch: Sequence[str]) -> None:
         self.team, self.receiver, self.home = team, receiver, team.computer(AUDITOR) / ".quorumseal"
         invitation = team.run(OPERATOR, f"coordinator invite {AUDITOR} --auditor --json").json["invitation"]
-        team.run(AUDITOR, f"join {invitation} --no-at-login --yes")
+        team.join(AUDITOR, invitation, "")
         settings = self.home / "agent.toml"
         settings.write_text(
             f"fetch = {json.dumps(fetch)}\n{settings.read_text()}{receiver.settings(self.home)}"

@@ -63,10 +63,8 @@ def test_the_verification_code_counts_only_the_entries_of_the_current_log(people
     people.run("alice", f"join --yes --code '{code}'")
 
 
-@pytest.mark.parametrize("address", ["coordinator.acme.example:7443", "127.0.0.1:1,192.0.2.1:7443"])
-def test_join_with_yes_requires_a_verification_code_for_a_remote_coordinator(
-    people: CliOrg, address: str
-) -> None:
+@pytest.mark.parametrize("address", ["coordinator.acme.example:7443", "127.0.0.1:7443", "localhost:7443"])
+def test_join_with_yes_requires_a_verification_code_at_any_address(people: CliOrg, address: str) -> None:
     home = people.agent_factory.home("alice")
     home.write_settings(replace(home.read_settings(), coordinator=address))
     home.trust_file.unlink()

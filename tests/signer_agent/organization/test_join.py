@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 
 import json
-import re
 
 import pytest
 
@@ -15,8 +14,8 @@ pytestmark = pytest.mark.slow
 PLAIN = "--no-passphrase --yes"
 
 
-def invite_two(team: ProcessOrg) -> dict[str, str]:
-    plan = "acme --product widget --signer alice=engineering --signer bob=security"
+def invite_two(team: ProcessOrg, options: str = "") -> dict[str, str]:
+    plan = f"acme --product widget --signer alice=engineering --signer bob=security {options}"
     answer = team.run(
         OPERATOR, f"coordinator init {plan} --address {team.address} --listen {team.address} --json"
     )
@@ -42,10 +41,13 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
     (team.computer("bob") / "secret").chmod(0o600)
     (team.computer("bob") / "line").write_text(f"  quorumseal join {lines['bob']}\n")
     with (team.computer("bob") / "line").open() as line:
-        bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes", stdin=line)
+        bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes --no-wait", stdin=line)
+    assert "Nothing was signed" in team.finish(bob).text
+    code = team.run("alice", "join --yes --no-wait --json").json["code"]
+    bob = team.spawn("bob", f"join --yes --code '{code}'")
     assert bob.stdout is not None
     assert any("Waiting for alice to sign" in line for line in bob.stdout)
-    founded = team.run("alice", f"join {lines['alice']} --yes").text
+    founded = team.run("alice", f"join {lines['alice']} --yes --code '{code}'").text
     team.finish(bob)
     assert "2 people, so it involves no fewer people than a regular release" in founded
     assert "quorumseal verify FILE --trust trust.json --product widget" in founded
@@ -62,12 +64,37 @@ def test_an_initial_signer_joins_with_an_ssh_agent_key_even_if_autostart_fails(
             "SSH_AUTH_SOCK": str(directory / "socket"),
             "PATH": str(directory),
         }  # The PATH has no systemctl.
-        bob = team.spawn("bob", f"join {lines['bob']} --new-key {PLAIN}")
-        joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
+        team.run("alice", f"join {lines['alice']} --yes --no-wait")
+        code = team.run("bob", f"join {lines['bob']} --new-key {PLAIN} --no-wait --json").json["code"]
+        bob = team.spawn("bob", f"join --yes --code '{code}'")
+        joined = team.run("alice", f"join --at-login --yes --code '{code}'").text
         team.finish(bob)
     assert "failed. To start your agent manually: quorumseal agent run" in joined
     gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", exit_code=None)
     assert "is not loaded in an ssh-agent" in gone.text
+
+
+@pytest.mark.parametrize("kind", ["", "--demo"])
+def test_an_unattended_join_does_not_trust_an_invented_organization_behind_a_tunnel(
+    team: ProcessOrg, kind: str
+) -> None:
+    team.create_organization(options=kind)  # The attacker has every key, and serves it on loopback.
+    invitation = team.run(OPERATOR, "coordinator invite victim --json").json["invitation"]
+    joined = team.run("victim", f"join {invitation} {PLAIN} --no-wait --json", exit_code=None)
+    assert not (team.computer("victim") / ".quorumseal/trust.json").exists()
+    assert (joined.exit, joined.json["code"]) == (3, "join.code")
+
+
+@pytest.mark.parametrize("kind", ["", "--demo"])
+def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: ProcessOrg, kind: str) -> None:
+    lines = invite_two(team, kind)
+    assert team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait --json").json.get("code") is None
+    bob = team.run("bob", f"join {lines['bob']} {PLAIN} --no-wait --json").json
+    assert bob["awaited"] == ["alice", "bob"]
+    assert team.run("alice", "join --yes", exit_code=3).code == "join.code"
+    alice = team.run("alice", "join --yes --no-wait --json").json
+    assert (alice["awaited"], alice["code"]) == (["alice", "bob"], bob["code"])
+    assert len(alice["code"].split()) == 16
 
 
 def test_an_initial_signer_joins_across_an_air_gap(team: ProcessOrg) -> None:
@@ -77,11 +104,11 @@ def test_an_initial_signer_joins_across_an_air_gap(team: ProcessOrg) -> None:
     team.run("alice", f"submit {stick}/keys")
     team.run("alice", f"fetch --log {stick}/proposed")
     signing = f"join --yes --from {stick}/proposed --out {stick}/signed"
-    assert team.run("bob", signing, exit_code=3).code == "join.code"  # Although the address is on loopback.
-    [code] = re.findall(r"(?:\d{5} ){15}\d{5}", team.run("alice", "join --no-wait", exit_code=2).text)
+    code = team.run("alice", "join --yes --no-wait --json").json["code"]
+    assert code in team.run("bob", signing).text
     team.run("bob", f"{signing} --code '{code}'")
     team.run("alice", f"submit {stick}/signed")
-    team.run("alice", "join --yes")
+    team.run("alice", f"join --yes --code '{code}'")
     team.run("alice", f"fetch --log {stick}/log")
     assert team.run("bob", f"join --from {stick}/log --json").json["listed"]
 
@@ -132,7 +159,7 @@ def test_an_existing_member_joins_a_new_log_and_keeps_the_pinned_root(team: Proc
 
 def test_a_new_signer_who_has_not_synced_since_being_added_can_join_a_new_log(team: ProcessOrg) -> None:
     invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
-    key = team.run("dave", f"join {invitation} --new-key --no-passphrase --yes --json").json["key"]
+    key = team.join("dave", invitation, "--new-key --no-passphrase --json").json["key"]
     proposed = team.run("alice", f"policy edit --add dave=engineering --key {key} --yes --json")
     team.run("bob", f"policy sign {proposed.json['proposal']} --yes")
     team.run("bob", f"fetch --log {team.computer('next')}/log")

@@ -61,7 +61,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     assert "needs a second person" in team.run("alice", "key block carol").text
     thiefs = team.run("carol", "key rotate --no-passphrase --yes --json").json["key"]
     line = team.run("bob", "key block carol --yes --json").json["invitation"]
-    new = team.run("carol-new", f"join {line} --no-passphrase --yes --json").json["key"]
+    new = team.join("carol-new", line, "--no-passphrase --json").json["key"]
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
     assert "The assumed time of the theft is" in team.run("alice", "policy sign", exit_code=2).text
@@ -105,7 +105,7 @@ def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_
     team.release("1.0", approvers="bob")
     _, laptop, spare = made
     line = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
-    team.run("bob-new", f"join {line} --key {spare['source']} --yes")
+    team.join("bob-new", line, f"--key {spare['source']}")
     team.run("alice", f"policy edit --revoke-key {laptop['key']} --yes")
     assert team.sign_proposal("bob-new", "--json").json["adopted"]
     team.release("1.1", approvers="bob-new")
