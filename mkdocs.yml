@@ -98,7 +98,6 @@ nav:
           - docs/how-to/rotate-key.md
           - docs/how-to/offline-keys.md
           - docs/how-to/post-quantum.md
-          - docs/how-to/start-a-new-log.md
           - docs/how-to/retire-releases.md
       - Integrate with CI and registries:
           - docs/how-to/github-actions.md

@@ -142,7 +142,7 @@ def _stream(source: LogSource, options: Options) -> int:
         with open_agent(options, waits_seconds=inf) as agent:
             if options.follow:
                 follow_log(agent, position)
-            _sync_all_logs(agent)
+            agent.sync()
             _check_position(position, agent.state.size)
             _write_replica(agent.history, position)
     else:
@@ -150,13 +150,6 @@ def _stream(source: LogSource, options: Options) -> int:
             _check_position(position, audit.state.size)
             write_entries(audit.store.entries(position, audit.state.size), position, audit.store)
     return ExitCode.DONE
-
-
-def _sync_all_logs(agent: Agent, *, wait_seconds: float = 0) -> None:
-    """Read the log from the oldest entry that still exists, so that every run numbers the entries alike."""
-    agent.sync(wait_seconds=wait_seconds)
-    if (error := agent.read_all_logs()) and error.code != "log.missing":
-        raise error
 
 
 def _write_replica(replica: Replica, position: int) -> int:
@@ -213,7 +206,7 @@ def follow_log(agent: Agent, position: int) -> NoReturn:
     wait, is_unreachable = 0, False
     while True:
         try:
-            _sync_all_logs(agent, wait_seconds=wait)
+            agent.sync(wait_seconds=wait)
             position = _write_replica(agent.history, position)
             wait, is_unreachable = _WAIT_SECONDS, False
         except QuorumsealError as error:

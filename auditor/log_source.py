@@ -121,16 +121,11 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             agent = stack.enter_context(open_agent(options, waits_seconds=inf))
             pinned = trust.root if trust else agent.require_trust().root
             sync_error = _try_sync(agent)
-            earlier_logs_error = agent.read_all_logs()
             replay = stack.enter_context(_replay(agent.copy(), "Your copy of the log", pinned))
             attachments = None if sync_error else agent.attachments
             audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
             if sync_error is not None:
                 _record_sync_error(audit, sync_error)
-            if error := earlier_logs_error:
-                audit.gaps.append(
-                    f"Your agent could not read the earlier logs. {error.reason} [{error.code}]"
-                )
         else:
             pinned = trust.root if trust else _find_pinned_root(options)
             packed = read_manifest(source.copy).period if source.is_pack else Period()

@@ -29,7 +29,6 @@ from quorumseal.rpc.transfer_files import MAX_SPLIT_VIEW_LEAVES
 from quorumseal.rules.bundle_builder import make_status
 from quorumseal.rules.proposals import MAX_POLICY_BYTES
 from quorumseal.statements.size_limits import MAX_REVOCATION_BYTES_PER_POLICY, MAX_STATUS_BYTES
-from signer_agent.replica.download_buffer import MAX_BUFFERED_BYTES, MAX_BUFFERED_ENTRIES, MAX_LOGS
 
 LIMITS: Final = {
     "status_estimate_bytes": MAX_STATUS_BYTES[Action.RELEASE],
@@ -42,11 +41,8 @@ LIMITS: Final = {
     "first_entry_bytes": min(MAX_DOCUMENT_BYTES, MAX_MESSAGE_BYTES),
     "first_entry_values": MAX_VALUES,
     "current_log_entries": MAX_SPLIT_VIEW_LEAVES,
-    "logs": MAX_LOGS,
-    "all_entries": MAX_BUFFERED_ENTRIES,
-    "all_bytes": MAX_BUFFERED_BYTES,
 }
-"""The limit on each size that has one. The last three apply to an agent that downloads every log."""
+"""The limit on each size that has one."""
 
 
 class Sample(TypedDict):

@@ -5,7 +5,7 @@ DIR is the result of "benchmarks/run ten_years DIR". This script works on a temp
 be repeated until the generated policy expires. Each organization has a real coordinator process, and each
 figure is the CPU time or the peak memory of a real command. The coordinator's share is not included.
 
-The everyday commands are run by an administrator whose replica has every log. They alternate between the two
+The everyday commands are run by an administrator. They alternate between the two
 organizations, so that the machine's load affects both equally. The requests that the administrator approves,
 and their other approvals, are signed by this script and sent to the running coordinator.
 """
@@ -13,7 +13,6 @@ and their other approvals, are signed by this script and sent to the running coo
 import argparse
 import shlex
 import shutil
-import sqlite3
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
@@ -23,7 +22,6 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from benchmarks.costs import Cost, format_result, run_once
-from benchmarks.simulated_history import NEWCOMER
 from benchmarks.ten_years import VETERAN, GeneratedHistory
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
@@ -31,11 +29,8 @@ from quorumseal.errors import ExitCode
 from tests.harness.process_org import OPERATOR, open_process_org
 
 _MAX_RATIO: Final = 1.5
-_MAX_JOIN_SECONDS: Final = 180
-_MAX_JOIN_MIB: Final = 200
+_MAX_JOIN_MIB: Final = 250
 _JOINER: Final = "oscar"
-_FIRST_VERSION: Final = "1.0"
-_MAX_ATTEMPTS: Final = 100
 
 
 def main() -> None:
@@ -46,13 +41,7 @@ def main() -> None:
     )
     parser.add_argument("directory", type=Path, metavar="DIR", help="needs 15 GB more at the default size")
     parser.add_argument("--rounds", type=int, default=5, help="how often to run each command (default: 5)")
-    new_agent = parser.add_mutually_exclusive_group()
-    new_agent.add_argument("--no-join", action="store_true", help="skip the new agent, which takes minutes")
-    new_agent.add_argument(
-        "--old-revoke",
-        action="store_true",
-        help="also have a new agent revoke the first release, for which it replays every log",
-    )
+    parser.add_argument("--no-join", action="store_true", help="skip the new agent, which takes minutes")
     arguments = parser.parse_args()
     directory = arguments.directory.absolute()
     with ExitStack() as stack:
@@ -64,8 +53,6 @@ def main() -> None:
         _compare_everyday_commands(old, young, arguments.rounds)
         if not arguments.no_join:
             _measure_join(old)
-        if arguments.old_revoke:
-            _measure_old_revocation(old)
 
 
 @contextmanager
@@ -132,40 +119,9 @@ def _measure_join(org: GeneratedHistory) -> None:
     code = org.team.code_option(VETERAN)
     joining, _ = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase {code} --yes")
     listing, _ = _run(org, _JOINER, "list")
-    seconds = format_result(joining.seconds + listing.seconds, _MAX_JOIN_SECONDS, 1)
     mib = format_result(max(joining.mib, listing.mib), _MAX_JOIN_MIB, 0)
-    print(f"  {'join, list':12}{seconds}{mib}  (join: {joining}; list: {listing})")
-    print(f"  {_describe_replicas(org, _JOINER)}", flush=True)
-
-
-def _measure_old_revocation(org: GeneratedHistory) -> None:
-    print("\nA new agent requests the revocation of the old organization's first release", flush=True)
-    # The policy does not list the person who has just joined, so a listed person gets a copy of that replica.
-    for file in org.home(_JOINER).directory.glob("replica.sqlite*"):
-        shutil.copy(file, org.home(NEWCOMER).directory)
-    line, costs = f"revoke widget@{_FIRST_VERSION} --reason 'It is faulty.'", list[Cost]()
-    # A command reads old logs for a limited time, and the next continues. Without --yes, nothing is signed.
-    while True:
-        cost, output = _run(org, NEWCOMER, line, ExitCode.USAGE)
-        costs.append(cost)
-        if f"widget-{_FIRST_VERSION}.tar.gz" in output:
-            break
-        if len(costs) == _MAX_ATTEMPTS:
-            raise RuntimeError(f"the agent did not find the release's file:\n{output}")
-        print(f"  This attempt did not find the release yet ({cost}).", flush=True)
-    total = Cost(sum(cost.seconds for cost in costs), max(cost.mib for cost in costs))
-    signing, _ = _run(org, NEWCOMER, f"{line} --yes")
-    print(f"  {_describe_replicas(org, NEWCOMER)}")
-    print(f"  Finding the release took {total} (commands: {len(costs)}). Then signing took {signing}.")
-
-
-def _describe_replicas(org: GeneratedHistory, name: str) -> str:
-    parts = []
-    for file in sorted(org.home(name).directory.glob("*.sqlite")):
-        with closing(sqlite3.connect(file)) as database:
-            ((logs,),) = database.execute("SELECT count(*) FROM logs")
-        parts.append(f"{file.name} has {logs} of the logs in {file.stat().st_size / 1e6:,.0f} MB.")
-    return " ".join(parts)
+    print(f"  {'memory':12}{mib}  (join: {joining}; list: {listing})")
+    print(f"  The replica takes {org.home(_JOINER).replica_file.stat().st_size / 1e6:,.0f} MB.", flush=True)
 
 
 if __name__ == "__main__":

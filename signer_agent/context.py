@@ -90,10 +90,6 @@ class AgentContext:
         """Return the state and history in the agent's replica, without contacting the coordinator."""
         return self._agent.state, self._agent.history
 
-    def read_all_logs(self) -> UserFacingError | None:
-        """Include the logs that the agent skipped, which changes all positions. Return the error, if any."""
-        return self._agent.read_all_logs()
-
     def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
         """Update the replica within a time limit, and return the error instead of raising it."""
         try:

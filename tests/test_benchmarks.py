@@ -58,9 +58,9 @@ def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) 
     assert re.search(r"(?m)^  logs +2 ", sizes)
     generated = {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")}
 
-    costs = output_of(f"benchmarks.ten_years_commands {tmp_path} --rounds 1 --old-revoke")
-    assert (costs.count("(target 1.5)"), costs.count("(target 180)")) == (5, 1)
-    assert "(commands: 1). Then signing took" in costs
+    costs = output_of(f"benchmarks.ten_years_commands {tmp_path} --rounds 1")
+    assert (costs.count("(target 1.5)"), costs.count("(target 250)")) == (5, 1)
+    assert "The replica takes" in costs
     assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == generated
 
 

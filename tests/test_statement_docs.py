@@ -32,10 +32,8 @@ from quorumseal.record.finding_types import Finding, Findings, read_findings
 from quorumseal.record.severity import Severity
 from quorumseal.release_key.platform_statement import DerivationStatement
 from quorumseal.release_key.policy_receipts import PolicyReceipt
-from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.cosignatures import CosignatureNote, open_cosignature
-from quorumseal.replay.earlier_releases import EarlierReleases
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.statement_checks import check_statement, read_statement
 from quorumseal.rpc.auth_tokens import AuthToken
@@ -77,7 +75,6 @@ HEADINGS: Final[dict[type[JsonObject], str]] = {
     statement_notes.GoAhead: "Go-ahead",
     statement_notes.Receipt: "Receipt",
     CosignatureNote: "Cosignature note",
-    EarlierReleases: "List of earlier releases",
     Enrollment: "Enrollment",
     Proposal: "Proposal",
     policy_settings.PolicySettings: "Policy settings",
@@ -217,21 +214,12 @@ def test_the_example_cosignature_is_valid() -> None:
     assert open_cosignature(entry, policy.log).witness == "acme/alice"
 
 
-def test_the_example_settings_state_the_digest_of_the_example_list_of_earlier_releases() -> None:
-    earlier = example(EarlierReleases)
-    labels = index_keys.released("widget"), index_keys.released("widget", "1.0")
-
-    assert earlier.earlier_releases == b"".join(sha256(label.encode()).digest()[:6] for label in labels)
-    assert example(policy_settings.PolicySettings).earlier_releases == earlier.digest_for(
-        "log.acme.example/2"
-    )
-
-
 def test_every_digest_on_both_pages_is_the_digest_of_an_example() -> None:
     pages = REFERENCE + GUIDE
     known = {digest_of(canonical_json(json.loads(block))) for block in blocks(pages, "json")}
     known |= {digest_of(public.encode()) for public in re.findall(r'"public": "(.*?)"', pages)}
-    known |= {FIRST_HEAD, "sha256:" + "0" * 64, example(EarlierReleases).digest_for("log.acme.example/2")}
+    example_checkpoint = json.loads(re.findall(r'"cosigned": (".*")', pages)[0]).partition("\n\n")[0] + "\n"
+    known |= {FIRST_HEAD, "sha256:" + "0" * 64, digest_of(example_checkpoint.encode())}
     for shown in labeled(pages, "salt"):
         attachment = Attachment.of(shown["content"].encode(), salt=bytes.fromhex(shown["salt"]))
         assert attachment.digest == shown["digest"]

@@ -171,19 +171,10 @@ class AuditContext:
         self.has_missing_attachments = False
         self._unavailable: set[str] = set()
 
-    @cached_property
-    def missing_before(self) -> datetime | None:
-        """When this copy begins, if it lacks earlier logs and the period starts before then.
-
-        The first policy lists its predecessors, so a coordinator cannot pass off a later log as the first.
-        """
-        first, since = next(self.policies()), self.period.since
-        return first.entry.at if first.policy.history and (since is None or since < first.entry.at) else None
-
     @property
     def period_text(self) -> str:
-        """The part of the period that the copy covers, as a phrase such as ``since the initial setup``."""
-        start, until = self.missing_before or self.period.since, self.period.until
+        """The audit period, as a phrase such as ``since the initial setup``."""
+        start, until = self.period.since, self.period.until
         since = "the initial setup" if start is None else time_text(start)
         return f"since {since}" if until is None else f"from {since} to {time_text(until)}"
 

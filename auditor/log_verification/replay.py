@@ -23,6 +23,7 @@ from quorumseal.kernel.statements import Approval, Decision, Rejection, Request,
 from quorumseal.proofs.log.signed_note import open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.log_state import LogState, StagedEntry, apply_note, stage_entry, start_log
+from quorumseal.replay.seals import is_cosignature
 from quorumseal.replay.statement_checks import open_declaration
 from quorumseal.rpc.transfer_files import Item, SplitViewProof
 from quorumseal.rpc.transport import LogPage, split_into_pages
@@ -166,7 +167,7 @@ class Replay:
                 except QuorumsealError as error:
                     self.detector.report_invalid_note(error, entry, before)
                     return staged
-                if {"cosigned", "earlier_releases"}.isdisjoint(entry.body or {}):
+                if not is_cosignature(entry):
                     self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
             case _:
                 pass  # The kernel has already verified all other entries.

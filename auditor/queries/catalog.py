@@ -66,7 +66,7 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
     ),
     "logs": (
         AuditQuery("New logs that were started, and what they omitted", "new log", "new logs",
-              "origin signers omitted unverified_commits", "New logs"),
+              "origin signers omitted", "New logs"),
         organization_report.list_new_logs,
     ),
     "break-glass": (

@@ -85,7 +85,7 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
     previous = None
     for adopted in audit.policies():
         old, previous = previous, adopted.policy
-        # A coordinator can hide the votes in a finished log, but not the blocks that the next log lists.
+        # A recovery keeps the blocks of a discarded history, but not their votes.
         for key in sorted(blocks_of(adopted.policy)):
             owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
             unblocked_at = audit.replay.unblocked_at.get(key)

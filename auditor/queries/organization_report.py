@@ -134,15 +134,13 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
 
     A new log is the way to recover from data loss, and to retire old releases, but it could also be used to
     erase history. Recovery always changes the log's key, and never has a reason to omit anything. A planned
-    log keeps the key, and is routine unless it continues from something that the old log does not show.
-    Otherwise, a coordinator could withhold the old log's last policies together with the releases that they
-    allowed, and administrators could restore a retired release or invent a revocation.
+    log keeps the key, and is routine.
     """
     for new in all_logs(audit.store)[1:]:
         if not audit.period.has(new.entry.at):
             continue
         before, after = (set(_outcomes_before(end, audit)) for end in (new.position, new.position + 1))
-        omitted, unseen = {outcome.commit for outcome in before - after}, len(after - before)
+        omitted = {outcome.commit for outcome in before - after}
         commits = (logged.entry for logged in audit.store.scan(index_keys.COMMITS))
         requests = (find_request(entry.ceremony, audit.store) for entry in commits if entry.digest in omitted)
         dropped = [request_text(request) for request in requests if request]
@@ -150,22 +148,16 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
         is_planned = is_planned_log(previous.policy, new.policy)
         verb = "retires" if is_planned else "omits"
         details = [f"The new log {verb} {names_text(dropped)}"] if dropped else []
-        if unseen:
-            details.append(f"The new log inherits {count_text(unseen, 'commit')} that the old log lacks")
-        if skipped := len(new.policy.history) - len(previous.policy.lineage):
-            policies = count_text(skipped, "policy", "policies")
-            details.append(f"The new log follows {policies} that this copy does not have")
         usual_severity = Severity.FACT if is_planned else Severity.WARNING
         what = "a planned new log" if is_planned else "a new log; the old log may have continued"
         yield AuditRow(
             at=new.entry.at,
-            severity=Severity.CRITICAL if unseen or (skipped if is_planned else dropped) else usual_severity,
+            severity=Severity.CRITICAL if dropped and not is_planned else usual_severity,
             message=f"{names_text(signers_of(new))} started {what}",
             details=tuple(details),
             cells={
                 "origin": new.policy.log.origin,
                 "signers": signers_of(new),
                 "omitted": tuple(dropped),
-                "unverified_commits": unseen,
             },
         )

@@ -66,8 +66,6 @@ def find_gaps(audit: AuditContext) -> list[str]:
     since, until, gaps = audit.period.since, audit.period.until, [*audit.gaps]
     if any(instant is not None and audit.at < instant for instant in (since, until)):
         gaps.append(f"The log ends on {time_text(audit.at)}, before the end of the audit period")
-    if audit.missing_before is not None:
-        gaps.append(f"This copy lacks the earlier logs, and begins on {time_text(audit.missing_before)}")
     if audit.has_missing_attachments:
         gaps.append("This copy lacks some findings or comments, so warnings may be missed. Use an audit pack")
     if is_demo(audit.state.policy):

@@ -278,8 +278,6 @@ class CoordinatorServicer:
         origin = request.origin or None
         if slot.caller.witness is not None:
             self._writer.record_witness_position(slot.caller.witness, origin, request.start_index)
-        if origin is None and request.skip_old_logs:
-            origin = await slot.in_thread(self._writer.reader.find_recent_log)
         page = await self.pages.read(slot, origin, request.start_index, wait_seconds)
         return wire.ReadLogResponse(
             origin=page.origin,
@@ -288,6 +286,7 @@ class CoordinatorServicer:
             frontier=page.frontier,
             checkpoint=page.checkpoint,
             is_last_page=page.is_last,
+            history_bytes=page.history_bytes or 0,
         )
 
     async def _submit_cosignature(

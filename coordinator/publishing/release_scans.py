@@ -58,9 +58,7 @@ def scans_since(position: int, state: LogState, history: LogHistory) -> Iterator
         heads = (history.find(index_keys.head(key.good_until), newest=1) for key in changed)
         scans = [Scan(after=found[0].position if found else 0) for found in heads]
         scans += [Scan(only_unlisted=True)] if old.log.origin != new.log.origin else []
-        # After a gap, the list can have unknown revocations, and its order can differ from that of the store.
-        is_in_doubt = scans and history.find(index_keys.GAPS, newest=1)
-        yield from [Scan()] if is_in_doubt or old.release_keys != new.release_keys else scans
+        yield from [Scan()] if old.release_keys != new.release_keys else scans
 
 
 def read_page(

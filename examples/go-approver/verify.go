@@ -187,8 +187,8 @@ func (o *organization) verifyRequest(e *pb.Envelope) (*openRequest, error) {
 // The fields of notes that docs/reference/statements.md defines. Any other field could be a restriction.
 var (
 	requestNotes = strings.Fields("deadline download evidence reason supersedes ticket")
-	policyNotes  = strings.Fields(`accounts agents approval_order blocks break_glass_per_quarter calendar deadline drill earlier_releases
-		holders jobs max_extensions report_within_seconds shipped sources status_url targets unblocks veto_window_seconds`)
+	policyNotes  = strings.Fields(`accounts agents approval_order blocks break_glass_per_quarter calendar deadline drill
+		holders jobs max_extensions report_within_seconds seal shipped sources status_url targets unblocks veto_window_seconds`)
 )
 
 func onlyKnown(notes map[string]any, known []string) bool {

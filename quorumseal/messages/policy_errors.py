@@ -99,6 +99,9 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
         "Use --add-product {name}=LIKE, where LIKE is {products:or}."),
     "unknown_key": ("No policy has ever listed a signer or key {selector:quoted}", *_LIST_KEYS),
     "not_blocked": ("Cannot unblock {selector:quoted}, because no such key is blocked", *_LIST_KEYS),
+    "since_required": ("The log does not show when the keys of {owners:and} were blocked, because a recovery "
+        "discarded the votes", "Ask them when the keys were last safe, and then run:",
+        "policy sign --since TIME"),
     "unblock_needs_fingerprint": ("Cannot unblock {name:quoted} by name, because one of their own keys "
         "was used to report a theft", "Ask them which keys they still have, and unblock only those keys by "
         "fingerprint. To list the fingerprints, run:", "policy show --keys"),

@@ -75,8 +75,6 @@ NOTICE_TEMPLATES: Final = {
     "Retired versions, starting with the newest: {versions:and}.",
     "older_kept": "Of the earlier releases of {product}, only these stay valid: {versions:and}.",
     "no_older_kept": "No earlier release of {product} stays valid.",
-    "unknown_retired": "This retires {count:release_count} from an earlier log. This computer has no record "
-    "of what they are.",
     "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",
     "releases_invalidated": "These releases become invalid until they are reapproved: {releases:releases}.",
     "releases_unproven": "The log dates {releases:releases} before the theft, but the proposer has no "

@@ -80,19 +80,20 @@ def draft_log_change(
 ) -> Proposal:
     """Draft a copy of the current policy with a new log key. A different ``origin`` starts a new log.
 
-    A new log keeps the blocks of ``state``, and those in ``also_blocked``, which other copies have.
+    A new log seals ``state``. It keeps its blocks, and those in ``also_blocked``, which other copies have.
     """
     policy, settings = state.policy, require_readable(state.settings)
-    blocks = (state.blocked | also_blocked or None) if origin != policy.log.origin else None
+    is_new_log = origin != policy.log.origin
+    blocks, seal = (state.blocked | also_blocked or None, state.seal) if is_new_log else (None, None)
     drafted = replace(
         policy,
         history=policy.lineage,
         seen=state.witness_state.head,
         expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else default_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
-        notes=replace(settings, blocks=blocks, unblocks=None, earlier_releases=None).to_json(),
+        notes=replace(settings, blocks=blocks, unblocks=None, seal=seal).to_json(),
     )
-    inherited = () if origin == policy.log.origin else outcomes_of(state, history)
+    inherited = outcomes_of(state, history) if is_new_log else ()
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)
 
 

@@ -116,7 +116,7 @@ class PolicyContext(Frozen, dict=True):
 
     @cached_property
     def commits(self) -> Mapping[str, StoredEntry]:
-        """The commit entries of all logs, by digest. An inherited outcome has none if its log was lost."""
+        """The commit entries of all logs, by digest."""
         return {stored.entry.digest: stored for stored in self.history.find(index_keys.COMMITS)}
 
     @cached_property
@@ -139,27 +139,27 @@ class PolicyContext(Frozen, dict=True):
         return positions
 
     @cached_property
-    def blocked_at(self) -> Mapping[str, datetime]:
-        """For each blocked key, the time of the first vote that led to the block.
+    def carried_blocks(self) -> frozenset[str]:
+        """The blocked keys whose votes a recovery discarded, so that nothing shows who voted or when."""
+        return frozenset(
+            key for key in self.state.blocked if self.history.find(index_keys.carried_block(key))
+        )
 
-        If the votes were in a part of a finished log that this copy lacks, this is the time at which the copy
-        begins. A coordinator that hides the votes must not make a theft appear more recent.
-        """
+    @cached_property
+    def blocked_at(self) -> Mapping[str, datetime]:
+        """For each blocked key except the ``carried_blocks``, the time of the first vote that led to it."""
         blocks, blocked_at = all_blocks(self.history), {}
-        begins_at = self.history.find(index_keys.LOGS)[0].entry.at
-        for key_id in self.state.blocked:
+        for key_id in self.state.blocked - self.carried_blocks:
             times = [logged.entry.at for logged, block in blocks if key_id in block.keys]
             # Votes that expired without support are ignored. They would date a later theft far too early.
-            blocked_at[key_id] = min(
-                (at for at in times if times[-1] - at < MAX_VOTE_TIME), default=begins_at
-            )
+            blocked_at[key_id] = min(at for at in times if times[-1] - at < MAX_VOTE_TIME)
         return blocked_at
 
     @cached_property
     def reported_stolen(self) -> frozenset[str]:
-        """The blocked keys that were reported by a key of the same owner, possibly by a thief."""
+        """The blocked keys that a key of the same owner may have reported, possibly in a thief's hands."""
         own = (block for _, block in all_blocks(self.history) if block.signer == block.owner)
-        return self.state.blocked & {key_id for block in own for key_id in block.keys}
+        return self.carried_blocks | self.state.blocked & {key_id for block in own for key_id in block.keys}
 
     @cached_property
     def _commit_times(self) -> CommitTimes:

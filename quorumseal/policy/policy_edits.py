@@ -141,7 +141,13 @@ def assumed_theft_time(key_ids: Set[str], context: PolicyContext, *, at: datetim
     """Return the assumed time of a theft when ``--since`` is not given.
 
     For blocked keys, the result depends only on the log, so all administrators draft the same revocation.
+
+    Raises:
+        PolicyError: The log does not show when one of the keys was blocked. Too early a guess would
+            invalidate honest releases, and too late a guess would keep the thief's releases valid.
     """
+    if undated := key_ids & context.carried_blocks - context.offline:
+        raise invalid("since_required", owners={context.owners[key_id][0] for key_id in undated})
     return min((context.blocked_at.get(key_id, at) for key_id in key_ids), default=at) - DEFAULT_THEFT_MARGIN
 
 

@@ -55,6 +55,8 @@ class DraftBase(Frozen):
     inherited: tuple[Outcome, ...] = ()
     blocks: frozenset[str] = frozenset()
     """The IDs of the keys that stay blocked, if the draft starts a new log."""
+    seal: str | None = None
+    """The seal of the current log, if the draft starts a new log."""
 
 
 def keyring_of(policy: Policy) -> Keyring:
@@ -94,6 +96,7 @@ def draft(
         config.settings,
         agents=tuple(AgentKey(name=name, key=key) for name, key in agents.items()),
         blocks=base.blocks or None,
+        seal=base.seal,
         unblocks=unblocks or None,
         holders=_draft_holders(config, keyring.holders),
     )

@@ -73,8 +73,7 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     """
     state, policy = context.state, proposal.policy
     check_valid_successor(proposal, state, context.history)
-    lists_releases = is_planned_log(state.policy, policy) and require_settings(policy).earlier_releases
-    if lists_releases or is_retirement(proposal, context):
+    if is_planned_log(state.policy, policy) or is_retirement(proposal, context):
         check_retirement(proposal, context, at=at)
         check_expiry(policy, at)
         return
@@ -84,6 +83,7 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
         seen=policy.seen,
         inherited=proposal.inherited,
         blocks=blocks_of(policy),
+        seal=require_settings(policy).seal,
     )
     _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
     good_until = {key.id: key.good_until for key in policy.revoked_keys}

@@ -172,8 +172,7 @@ def _newly_revoked(policy: Policy, context: PolicyContext) -> dict[int, list[str
 
 
 def _commits_of(outcomes: Sequence[Outcome], context: PolicyContext) -> list[StoredEntry]:
-    """Return the outcomes' commit entries, except for those that were lost with an earlier log."""
-    return [context.commits[outcome.commit] for outcome in outcomes if outcome.commit in context.commits]
+    return [context.commits[outcome.commit] for outcome in outcomes]
 
 
 def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:

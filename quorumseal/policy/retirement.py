@@ -23,10 +23,9 @@ from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.report_types import PolicyError, PolicyNotice, invalid, notice, unsafe
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import load_ceremony
-from quorumseal.replay.earlier_releases import find_unlisted_gap, list_earlier_releases
 from quorumseal.replay.policy_lookup import all_policies
 from quorumseal.rules.proposals import Proposal
-from quorumseal.statements.policy_settings import products_of, require_settings
+from quorumseal.statements.policy_settings import products_of
 from quorumseal.suggestions import did_you_mean
 
 MAX_NAMED_RELEASES: Final = 19
@@ -38,8 +37,7 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
 
     Args:
         context: The history from the proposer's own copy of the log.
-        before: The cutoff time. An inherited outcome whose entries were lost gets the time at which the
-            current log started.
+        before: The cutoff time.
         keep: The products, and the releases as ``PRODUCT@VERSION``, that are not retired.
 
     Raises:
@@ -50,10 +48,7 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
         if not (commits := history.find(index_keys.released(*name.split("@", 1)))):
             raise invalid("keep_unknown", name=name, suggestion=did_you_mean(name, products_of(state.policy)))
         kept.update(stored.entry.digest for stored in commits)
-    started_at = history.find(index_keys.LOGS, newest=1)[0].entry.at
-    times = {digest: stored.entry.at for digest, stored in context.commits.items()}
-    old = {outcome.commit for outcome in context.outcomes if times.get(outcome.commit, started_at) < before}
-    selected = old - kept
+    selected = {digest for digest, stored in context.commits.items() if stored.entry.at < before} - kept
     # W5 keeps every outcome since the last policy entry, because no administrator has signed for those yet.
     unsettled = context.outcomes[context.heads.index(state.witness_state.settled) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
@@ -85,11 +80,7 @@ def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at:
     heads = heads_of(inherited)
     restated = {head: heads[count] for head, count in zip(context.heads, counts, strict=True)}
     revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
-    # New agents trust the list to be complete, so an administrator who may lack releases must not sign one.
-    has_no_list = find_unlisted_gap(context.history)
-    digest = None if has_no_list else list_earlier_releases(context.history).digest_for(origin)
-    notes = replace(require_settings(policy), earlier_releases=digest).to_json()
-    policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys, notes=notes)
+    policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys)
     return Proposal(policy_payload=write_payload(policy), inherited=inherited)
 
 
@@ -140,5 +131,3 @@ def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[
                 yield notice("older_kept", product=product, versions=versions_of(kept))
             else:
                 yield notice("no_older_kept", product=product)
-    if unknown := retired - context.commits.keys():
-        yield notice("unknown_retired", count=len(unknown))

@@ -279,7 +279,7 @@ def _make_verdict(
     if validity is not None:
         state, ends = _STATES[validity.condition], validity.until
     elif main.end_reason is EndReason.COMMITTED:
-        # This is a hold or revocation of a release whose own entries were lost with an earlier log.
+        # This is a hold or revocation of a release whose own entries were discarded in a recovery.
         ends = ceremony_state.ceremony.until
         state = (
             ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED

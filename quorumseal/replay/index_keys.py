@@ -20,9 +20,6 @@ COSIGNATURES: Final = "cosignatures"
 """The key for the cosignatures of witnesses."""
 CONFIRMATIONS: Final = "confirmations"
 """The key for the cosignatures of publishers and key share holders that are not witnesses."""
-EARLIER_RELEASES: Final = "earlier releases"
-GAPS: Final = "gaps"
-"""The key for the first entry of a log if the store lacks earlier logs, or outcomes that the log inherits."""
 
 
 def ceremony(request: str) -> str:
@@ -47,6 +44,11 @@ def requests(product: str, version: str) -> str:
 def releases(product: str | None = None) -> str:
     """Return the key for the first request about each version, of one product or of all products."""
     return f"releases {product}" if product else "releases"
+
+
+def carried_block(key_id: str) -> str:
+    """Return the key for the new logs that keep a key's block from a discarded history, without its votes."""
+    return f"carried block {key_id}"
 
 
 def failures(key_id: str) -> str:

@@ -5,8 +5,8 @@ Any key can block itself. Once its owner has no unblocked signing key left (pass
 statement can also block the owner's agent keys. Any other block needs votes from two people within a week,
 one of whom may be the owner. A thief who has one key can therefore block that key, but cannot block the
 owner's other keys. Only a new policy ends a block, by removing the key or by listing it in ``unblocks``.
-A policy that starts a new log must repeat the remaining blocks in ``blocks``, because a malicious coordinator
-can hide or forge the votes at the end of a finished log (ADR 58).
+A policy that starts a new log must repeat the remaining blocks in ``blocks``, and after a recovery it also
+lists the blocks of a discarded history (ADR 58).
 
 A blocked key cannot request, approve, reject, block, or cosign. It still counts toward the root's quorum,
 because otherwise two members could block all policy administrators, and nobody could undo the block.

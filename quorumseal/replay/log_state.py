@@ -37,7 +37,6 @@ from quorumseal.proofs.strict_json.objects import Digest, Hash
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, Interruption, LoggedDeclaration, load_ceremony
 from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus, open_cosignature
-from quorumseal.replay.earlier_releases import check_earlier_releases
 from quorumseal.replay.extensions_and_reports import check_declaration
 from quorumseal.replay.key_blocks import BlockVote, active_votes, add_block, listed_keys
 from quorumseal.replay.log_store import LogHistory, LogStore, StoredEntry
@@ -49,6 +48,7 @@ from quorumseal.replay.policy_lookup import (
     load_policy,
     read_root,
 )
+from quorumseal.replay.seals import has_seal, is_cosignature, is_effective, seal_at
 from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
 from quorumseal.replay.stops import LaggingAgent, Shortfall, StopTracker, cosigners_of
 from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable
@@ -93,6 +93,8 @@ class LogState(Frozen):
     """How much of the status file is used by the outcomes, at most."""
     revocation_bytes: int = 0
     """How much the revocations under the active policy have added to the status file."""
+    seal: str = ""
+    """The seal that a new log must state if it starts now. It is updated when an entry is saved."""
 
     @property
     def policy(self) -> Policy:
@@ -167,6 +169,8 @@ class StagedEntry(Frozen):
     def save(self, store: LogStore) -> LogState:
         """Add the entry to the store, and return the state after the entry."""
         state = self.state
+        if is_effective(self.entry):
+            state = replace(state, seal=seal_at(state.checkpoint))
         is_waiting = state.cosignatures.is_waiting or state.stops.lagging
         tree = [index_keys.tree(state.witness_state.tree.root())] if is_waiting else []
         store.add(StoredEntry.of(state.size - 1, self.entry), (*self.labels, *tree))
@@ -183,6 +187,9 @@ def start_log(entry: Entry, store: LogStore, *, pinned: str | None, at: datetime
             pinned a later root passes None. A caller that passes None must not trust the state until the
             replay has reached its pinned root.
         at: The current time.
+
+    Raises:
+        QuorumsealError: The entry is invalid, or it starts a later log (``log.missing``).
     """
     require(entry.type is EntryType.POLICY, "log.policy")
     if pinned is None:
@@ -191,7 +198,8 @@ def start_log(entry: Entry, store: LogStore, *, pinned: str | None, at: datetime
         require(first.previous is None, "root.chain")
         pinned = first.digest
     witness_state = open_witness_state(entry, pinned, at=at)
-    return _stage_policy(None, witness_state, entry, is_gap=bool(witness_state.policy.history)).save(store)
+    require(not witness_state.policy.history and not witness_state.outcomes, "log.missing")
+    return _stage_policy(None, witness_state, entry).save(store)
 
 
 def append_entry(state: LogState, entry: Entry, store: LogStore, *, at: datetime) -> LogState:
@@ -218,13 +226,9 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
     source = outcome_source_of(state, history) if entry.type is EntryType.POLICY else None
     witness_state = append(_witness_state_for(entry, state, history), entry, at=at, source=source)
     if entry.type is EntryType.POLICY:
-        origin = witness_state.policy.log.origin
-        # If two logs shared an origin, they would look like a split view, and could hide a real one.
-        is_origin_allowed = origin == state.policy.log.origin or find_first_position(history, origin) is None
-        require(is_origin_allowed, "log.origin", origin=origin)
-        inherited = {*witness_state.outcomes}
-        is_gap = bool(inherited and inherited.difference(outcomes_of(state, history)))
-        return _stage_policy(state, witness_state, entry, is_gap=is_gap)
+        if witness_state.policy.log.origin != state.policy.log.origin:
+            _check_new_log(witness_state, state, history)
+        return _stage_policy(state, witness_state, entry)
     logged = StoredEntry.of(state.size, entry)
     state = replace(state, witness_state=_without_history(witness_state))
     match entry.type:
@@ -237,6 +241,19 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
             return StagedEntry(state=state, entry=entry, labels=(index_keys.STATUSES,))
         case _:
             return StagedEntry(state=state, entry=entry, labels=())
+
+
+def _check_new_log(new: WitnessState, old: LogState, history: LogHistory) -> None:
+    """Require a new log to continue exactly the history that the reader has.
+
+    The specification lets a new log follow policies and outcomes that were lost. These rules do not, so every
+    policy and every outcome has its entry in the store.
+    """
+    origin = new.policy.log.origin
+    # If two logs shared an origin, they would look like a split view, and could hide a real one.
+    require(find_first_position(history, origin) is None, "log.origin", origin=origin)
+    require(has_seal(new.policy, old.seal) and new.policy.history == old.policy.lineage, "log.seal")
+    require({*new.outcomes} <= {*outcomes_of(old, history)}, "log.seal")
 
 
 def _witness_state_for(entry: Entry, state: LogState, history: LogHistory) -> WitnessState:
@@ -254,9 +271,7 @@ def _without_history(witness_state: WitnessState) -> WitnessState:
     return witness_state
 
 
-def _stage_policy(
-    old: LogState | None, witness_state: WitnessState, entry: Entry, *, is_gap: bool
-) -> StagedEntry:
+def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entry) -> StagedEntry:
     """Compute the state after a policy entry, which interrupts all open ceremonies."""
     logged, policy = LoggedPolicy.of(StoredEntry.of(old.size if old else 0, entry)), witness_state.policy
     ceremony_labels = map(index_keys.ceremony, old.open_ceremonies if old else ())
@@ -266,13 +281,11 @@ def _stage_policy(
     labels += map(index_keys.listing, sorted(subjects))
     blocked = (old.blocked & listed_keys(policy, logged.root)) - unblocks_of(policy) if old else frozenset()
     if old is None or old.policy.log.origin != policy.log.origin:
-        # A coordinator can cut or forge the end of a finished log, so only the administrators' list counts.
-        # If that list lacks a block, either the block is forged, or the policy would silently end it.
+        # The list may add blocks from a discarded history, but it must not silently end one (ADR 58).
         require(blocked <= blocks_of(policy), "log.blocks")
+        labels += map(index_keys.carried_block, sorted(blocks_of(policy) - blocked))
         blocked, inherited = blocks_of(policy), InheritedOutcomes.of(logged.stored)
         labels += [index_keys.LOGS, index_keys.origin(policy.log.origin)]
-        if is_gap:
-            labels.append(index_keys.GAPS)
         size = outcome_bytes(witness_state.outcomes)
     else:
         inherited, size = old.inherited, old.outcome_bytes
@@ -366,18 +379,15 @@ def _stage_final_entry(state: LogState, logged: StoredEntry) -> StagedEntry:
 
 
 def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
-    """Apply the declaration, cosignature, or list of earlier releases in a staged note entry.
+    """Apply the declaration or cosignature in a staged note entry.
 
     Raises:
         QuorumsealError: The note is invalid or not allowed, and so must have no effect.
     """
     state, entry = staged.state, staged.entry
     require(entry.previous is None, "note.misplaced")
-    if "cosigned" in (entry.body or {}):
+    if is_cosignature(entry):
         return _apply_cosignature(state, entry, history)
-    if "earlier_releases" in (entry.body or {}):
-        check_earlier_releases(entry, state.policy, state.witness_state.tree.size - 1)
-        return replace(staged, labels=(index_keys.EARLIER_RELEASES,))
     declaration, key = open_declaration(read_body(entry, Envelope), state.policy)
     check_statement(declaration, key, state.policy, state.blocked, at=entry.at)
     check_new(declaration, history)
@@ -484,6 +494,7 @@ class Snapshot(Document, kw_only=True):
     stops: StopTracker
     outcome_bytes: int
     revocation_bytes: int | None = None
+    seal: Digest
 
 
 def write_snapshot(state: LogState) -> bytes:
@@ -504,6 +515,7 @@ def write_snapshot(state: LogState) -> bytes:
         stops=state.stops,
         outcome_bytes=state.outcome_bytes,
         revocation_bytes=state.revocation_bytes or None,
+        seal=state.seal,
     )
     return write_file(snapshot)
 
@@ -544,4 +556,5 @@ def read_snapshot(data: bytes, history: LogHistory) -> LogState:
         policy_bytes=logged.file_bytes,
         outcome_bytes=snapshot.outcome_bytes,
         revocation_bytes=snapshot.revocation_bytes or 0,
+        seal=snapshot.seal,
     )

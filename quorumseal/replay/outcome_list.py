@@ -34,7 +34,7 @@ revocations in a status file.
 
 
 class InheritedOutcomes(Frozen, dict=True):
-    """The outcomes that a log inherited from earlier logs, whose entries may be missing from the store.
+    """The outcomes that a log inherited from earlier logs.
 
     An old organization inherits tens of thousands of outcomes, and most commands need only the revocations
     among them. The outcomes therefore stay serialized, and each property is computed on first use.

@@ -74,7 +74,6 @@ class GrpcTransport:
             origin=origin or "",
             start_index=start,
             max_wait=write_duration(wait_seconds),
-            skip_old_logs=origin is None,
         )
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
         with _parsing_response():
@@ -91,6 +90,7 @@ class GrpcTransport:
                 frontier=frontier,
                 checkpoint=page.checkpoint,
                 is_last=page.is_last_page,
+                history_bytes=page.history_bytes or None,
             )
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:

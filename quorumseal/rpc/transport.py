@@ -51,6 +51,8 @@ class LogPage(JsonObject, kw_only=True):
     """The log's signed checkpoint. It is empty except on the last page of each log."""
     is_last: bool
     """Whether this is the final page, with no more entries in this log or in a successor log."""
+    history_bytes: int | None = None
+    """The unverified size of the entries in all logs. The final page and transfer files omit it."""
 
 
 def split_into_pages(
@@ -105,17 +107,13 @@ class ArtifactChunk(Frozen):
     data: bytes
 
 
-FIRST_LOG: Final = ""
-"""The origin with which a reader asks for the organization's first log, and not only for the recent logs."""
-
-
 class LogSource(Protocol):
     """Anything from which a replica can read unverified pages of the log."""
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         """Return the page that follows the first ``start`` entries of the log named ``origin``.
 
-        If ``origin`` is None, the page is from the log at which a new agent starts. If the caller has reached
+        If ``origin`` is None, the page is from the organization's first log. If the caller has reached
         the end of a log that has a successor, the page is from the successor. Before the organization exists,
         the page has no origin and no entries. If nothing is new, the call may wait up to ``wait_seconds``.
         """

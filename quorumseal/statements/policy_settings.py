@@ -246,8 +246,8 @@ class PolicySettings(JsonObject):
     """
     shipped: Digest | None = None
     """The digest of ``shipped.txt``, which lists the registry items that the administrators acknowledged."""
-    earlier_releases: Digest | None = None
-    """For the first policy of a planned log, the digest of its list in ``rules.earlier_releases``."""
+    seal: Digest | None = None
+    """For the first policy of a new log, the end of the previous log (see ``replay.seals``)."""
     blocks: Annotated[frozenset[Digest], Bounds(1)] | None = None
     """For the first policy of a new log, the IDs of the keys that stay blocked."""
 

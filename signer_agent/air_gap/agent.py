@@ -51,11 +51,11 @@ class AirGappedAgent(Agent):
 
     def _is_overdue(self, due: datetime) -> bool:
         # A transfer file shows nothing about the time after it was written.
-        return due <= self._require_main_state().witness_state.at
+        return due <= self.state.witness_state.at
 
     def _resend_and_cosign(self) -> None:
         if self._files.out is not None:
-            self.outbox.resend(self._require_main_state(), self.transport, at=datetime.now(UTC))
+            self.outbox.resend(self.state, self.transport, at=datetime.now(UTC))
             self._cosign()
 
     def _cosign(self) -> None:

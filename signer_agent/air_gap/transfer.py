@@ -60,8 +60,6 @@ def write_log_export(agent: Agent, path: str) -> None:
     error as described in ``Agent.sync_if_possible``.
     """
     state = None if _is_initial_setup(agent) else agent.sync_if_possible()
-    if state is not None:
-        agent.read_all_logs()
     for ceremony in state.open_ceremonies.values() if state else ():
         for statement in (ceremony.request, *(decision.decision for decision in ceremony.decisions)):
             agent.attachments(attachments_of(statement))

@@ -55,9 +55,7 @@ class ReleaseReader:
             digest = commit.entry.ceremony or ""
             size, ceremony = self._loaded.get(digest, (0, None))
             is_settled = ceremony and ceremony.is_witnessed and commit.entry.at < at - MAX_REQUEST_AGE
-            # All positions change when the agent reads the earlier logs, and validity depends on positions.
-            is_moved = ceremony and ceremony.chain[-1].position != commit.position
-            if ceremony is None or is_moved or not (size == state.size or is_settled):
+            if ceremony is None or not (size == state.size or is_settled):
                 self._loaded[digest] = state.size, (ceremony := load_ceremony(history, digest))
             validity = validity_of(ceremony, state, history, at=at).condition
             # A release that a new log dropped is history, which only shipped.txt can acknowledge.

@@ -74,7 +74,6 @@ class Monitor:
     def check(self, context: AgentContext) -> Report:
         """Compare the locations in the policy with the approvals in the log."""
         listings: dict[str, Listing] = {}
-        context.read_all_logs()  # A registry keeps old versions, which would otherwise look unapproved.
         # The log is read after the locations, so that a new approval causes no false finding.
         while True:
             listings |= self._read(monitored_targets(context.stored_log()[0]).keys() - listings.keys())

@@ -201,7 +201,6 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
         print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code})
     elif settings.key is None:
         screen.say(Severity.PROVED, f"You joined {settings.organization} with read-only access to its log.")
-        _draw_beginning(agent, screen)
         screen.command("To verify the log:", home.command("audit check"))
     elif is_listed:
         _draw_listed_signer(agent, state, screen)
@@ -209,17 +208,11 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
         _draw_unlisted_signer(agent, state, screen)
 
 
-def _draw_beginning(agent: Agent, screen: Screen) -> None:
-    if not agent.history.is_complete:
-        screen.line(f"{agent.beginning_text()}. Earlier logs are downloaded when they are needed.")
-
-
 def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     release_rules = (rule for rule in state.policy.rules if rule.action is Action.RELEASE)
     product = min(product for rule in release_rules for product in rule.products)
     organization, name = state.root.organization, agent.settings.name
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
-    _draw_beginning(agent, screen)
     screen.line()
     settings = state.settings if isinstance(state.settings, PolicySettings) else PolicySettings()
     if name in settings.publishers:
@@ -245,7 +238,6 @@ def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None
     """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
     name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organization
     screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your keys yet.")
-    _draw_beginning(agent, screen)
     screen.line(f"That change must be signed by {root_text(state.root)}. Read these fingerprints to them:")
     screen.facts(zip(("Signing key", "Agent key"), map(fingerprint, own_keys(agent)), strict=True))
     if name not in keyring.signing:

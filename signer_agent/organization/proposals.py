@@ -97,12 +97,9 @@ def read_policy_context(agent: Agent) -> PolicyContext:
     This must also work if the coordinator's log is lost or rolled back, since a new log needs a proposal.
     """
     agent.sync_if_possible()
-    agent.read_all_logs()  # The checks must know every key that was ever listed.
-    # A new log may skip policies, so a coordinator can hide a former key by cutting a finished log short.
-    if missing := agent.history.count_missing_policies():
-        problem = f"This computer lacks {count_text(missing, 'earlier policy', 'earlier policies')}"
-        agent.warn(f"{problem}, so it may not recognize a former key. Confirm each added key with its owner.")
-    return PolicyContext(state=agent.state, history=agent.history, stored_before=agent.count_stored_before)
+    return PolicyContext(
+        state=agent.state, history=agent.history, stored_before=agent.replica.count_stored_before
+    )
 
 
 def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:

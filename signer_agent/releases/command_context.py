@@ -13,7 +13,6 @@ from quorumseal.errors import ExitCode, FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
-from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
@@ -92,8 +91,6 @@ class CommandContext:
 
     def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
-        if not self.agent.history.find(index_keys.requests(*release), newest=1):
-            self.agent.recall(*release)
         if ceremonies := ceremonies_of(self.agent.history, *release):
             return ceremonies
         from signer_agent.releases.suggestions import suggest_release  # Only errors need this slow import.

@@ -49,13 +49,12 @@ def is_first_release(agent: Agent, request: Request) -> bool:
     """Return whether the agent's copy of the log rules out that the product was released before.
 
     A first release has fewer warnings, so the lack of a baseline is not enough: an attacker could put earlier
-    releases on hold, or wait for a new log that does not have their entries. A malicious coordinator could
-    also withhold the approval of a request, so a request for another version counts unless it was rejected.
+    releases on hold. A malicious coordinator could also withhold the approval of a request, so a request for
+    another version counts unless it was rejected.
     """
     history, product = agent.history, request.product
     released = (last.digest for last in last_releases(history, product))
-    is_known = history.is_complete and not agent.state.inherited.serialized
-    if not is_known or any(digest != request.digest for digest in released):
+    if any(digest != request.digest for digest in released):
         return False
     versions = {
         ceremony.request.version for ceremony in find_ceremonies(history, index_keys.releases(product))
@@ -95,7 +94,6 @@ def find_invalidated(agent: Agent, release: ReleaseId) -> CeremonyState | None:
 
 def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
     """Return every release that is invalid because it depends on a revoked key."""
-    agent.read_all_logs()
     history, state, commits = agent.history, agent.state, list[StoredEntry]()
     listed = listed_keys(state.policy, state.root)
     for key in state.policy.revoked_keys:

@@ -11,16 +11,22 @@ A signed checkpoint for each page would not be enough, because every command wou
 log is complete. The limits on size and disk space apply to the whole draft, however many commands built it.
 """
 
+import sys
 import time
 from collections.abc import Callable
+from typing import Final
 
 from quorumseal.errors import QuorumsealError
+from quorumseal.record.severity import Severity
 from quorumseal.replay.policy_lookup import find_first_position
 from quorumseal.rpc.transport import LogPage, LogSource
-from quorumseal.terminal.screen import open_ended_meter
-from signer_agent.replica.download_buffer import MAX_LOGS, MIN_BYTES_PER_SECOND, DownloadBuffer
-from signer_agent.replica.errors import unverifiable_response_error
+from quorumseal.terminal.screen import Screen, progress_meter
+from signer_agent.replica.download_buffer import MIN_BYTES_PER_SECOND, DownloadBuffer, check_size
 from signer_agent.replica.replica import Replica, end_of
+
+_DISK_BYTES_PER_BYTE: Final = 1.25
+"""The size of a replica, with its index, relative to the size of its entries."""
+_MAX_SILENT_BYTES: Final = 50_000_000
 
 
 def catch_up(
@@ -29,8 +35,6 @@ def catch_up(
     buffer: DownloadBuffer,
     page: LogPage | None,
     store_page: Callable[[Replica, LogPage], None],
-    *,
-    limits_each_log: bool,
 ) -> LogPage | None:
     """Verify one page after another into the draft, so that an interruption loses at most one page.
 
@@ -40,7 +44,6 @@ def catch_up(
         buffer: An empty buffer, which enforces the limits.
         page: The page that follows the replica, if it was already downloaded and there is no draft.
         store_page: Verifies a page and adds it to the draft.
-        limits_each_log: Whether the size limits start again with each log.
 
     Returns:
         None if the replica is now up to date. If the coordinator's log does not continue the draft, the draft
@@ -51,20 +54,20 @@ def catch_up(
         state = replica.state if page else _open_draft(replica).state
     query = "SELECT count(*), total(length(data)) FROM entries WHERE position >= ?"
     # Earlier commands count toward the size limits, or a coordinator could fill the disk in installments.
-    ((count, size),) = replica.database.run(
-        query, max(base, state.first) if state and limits_each_log else base
-    )
+    ((count, size),) = replica.database.run(query, base)
     started_at -= size / MIN_BYTES_PER_SECOND
-    show_progress = open_ended_meter("Catching up, now at log entry")
+    progress = _Progress(replica, buffer, int(size))
     try:
         while True:
             page = page or transport.read_log(*end_of(state))
-            if limits_each_log and page.start == 0:
-                count, size, started_at = 0, 0, time.monotonic()
+            progress.show(page)
             count, size = count + len(page.entries), size + sum(map(len, page.entries))
-            buffer.check_limits(size, count, time.monotonic() - started_at)
-            if len(replica.database.run("SELECT 1 FROM logs WHERE first >= ?", base)) > MAX_LOGS:
-                raise unverifiable_response_error("sent more logs than the download limit allows")
+            buffer.check_speed(size, time.monotonic() - started_at)
+            buffer.check_disk_space(size)  # Discarding the draft can temporarily take this much space.
+            if base:  # Only its disk limits a new agent, or bloat would keep new people out forever.
+                check_size(
+                    size, count, len(replica.database.run("SELECT 1 FROM logs WHERE first >= ?", base))
+                )
             with replica.write_transaction():
                 draft = _open_draft(replica)
                 if end_of(draft.state) == end_of(state):  # Otherwise, another process was faster.
@@ -76,7 +79,6 @@ def catch_up(
                         replica.refresh()
                         return None
             state, page = draft.state, None
-            show_progress(state.size if state else 0)
         return page if end_of(state) == end_of(replica.state) else transport.read_log(*end_of(replica.state))
     except QuorumsealError as error:
         # If a forged draft that fills the disk were kept, it would block the real log in every later command.
@@ -87,7 +89,32 @@ def catch_up(
             buffer.check_time_budget(state if state and state.size > base else None)
         raise
     finally:
-        show_progress(None)
+        progress.close()
+
+
+class _Progress:
+    """Says how much disk space a long download needs before it is stored, and then shows a meter."""
+
+    def __init__(self, replica: Replica, buffer: DownloadBuffer, draft_bytes: int) -> None:
+        self._database, self._buffer, self._draft_bytes = replica.database, buffer, draft_bytes
+        self._show, self._is_announced = progress_meter("Checking the log"), False
+
+    def show(self, page: LogPage) -> None:
+        query = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
+        ((stored,),) = self._database.run(query)
+        remaining = int((page.history_bytes or 0) * _DISK_BYTES_PER_BYTE) - stored
+        if remaining > _MAX_SILENT_BYTES and not self._is_announced:
+            self._is_announced, needed = True, 2 * remaining + self._draft_bytes
+            Screen(sys.stderr).say(
+                Severity.FACT,
+                f"Downloading the log needs {needed / 1e6:,.0f} MB of free disk space, and keeps about "
+                f"{remaining / 1e6:,.0f} MB. If you interrupt it, run the command again to continue.",
+            )
+            self._buffer.check_disk_space(needed)
+        self._show(stored, stored + max(remaining, sum(map(len, page.entries))))
+
+    def close(self) -> None:
+        self._show(0, 0)
 
 
 def _open_draft(replica: Replica) -> Replica:

@@ -68,7 +68,9 @@ class DownloadBuffer:
                     raise unverifiable_response_error("sent its log without a checkpoint")
                 if page.is_last:
                     return
-                self.check_limits(self._file.tell(), self.count, time.monotonic() - started_at)
+                self.check_speed(self._file.tell(), time.monotonic() - started_at)
+                check_size(self._file.tell(), self.count, len(self.segments))
+                self.check_disk_space(2 * self._file.tell())  # Storing the entries takes twice their size.
                 show_progress(self._file.tell(), MAX_BUFFERED_BYTES)
                 before, page = page, transport.read_log(page.origin, end)
                 if before.checkpoint:
@@ -97,8 +99,8 @@ class DownloadBuffer:
             raise self._disk_full_error() from None
 
     def _end_segment(self, first: LogPage, end: int, checkpoint: bytes, offset: int) -> None:
-        if len(self.segments) >= MAX_LOGS or any(segment.origin == first.origin for segment in self.segments):
-            raise unverifiable_response_error("sent too many logs or repeated a log")
+        if any(segment.origin == first.origin for segment in self.segments):
+            raise unverifiable_response_error("repeated a log")
         self.segments.append(
             LogSegment(
                 origin=first.origin,
@@ -115,21 +117,27 @@ class DownloadBuffer:
         if self._time_budget.seconds_left <= 0:
             raise timeout_error(self._home, draft)
 
-    def check_limits(self, size: int, count: int, seconds: float) -> None:
-        """Raise an error if ``count`` entries of ``size`` bytes in total are too many or took too long."""
+    def check_speed(self, size: int, seconds: float) -> None:
+        """Raise an error if a download of ``size`` bytes took too long."""
         self.check_time_budget()
-        if size > MAX_BUFFERED_BYTES or count > MAX_BUFFERED_ENTRIES:
-            raise unverifiable_response_error("sent more log data than the download limit allows")
         if seconds > MAX_SLOW_SECONDS + size / MIN_BYTES_PER_SECOND:
             next_step = "Try again on a faster connection. If the problem persists, notify the operator."
             raise UserFacingError("coordinator.unreachable", "The log download is too slow", next_step)
-        # Storing the entries temporarily takes twice their size, and the outbox must still have space.
-        if shutil.disk_usage(self._home.directory).free < 2 * size + _MIN_FREE_BYTES:
+
+    def check_disk_space(self, size: int) -> None:
+        """Raise an error unless ``size`` bytes can be written, and the outbox still has space afterward."""
+        if shutil.disk_usage(self._home.directory).free < size + _MIN_FREE_BYTES:
             raise self._disk_full_error()
 
     def _disk_full_error(self) -> UserFacingError:
         reason = f"There is not enough disk space for the log in {shell_quote(str(self._home.directory))}"
         return UserFacingError("home.cannot_write", reason, "Free up space, and run the command again.")
+
+
+def check_size(size: int, count: int, logs: int) -> None:
+    """Raise an error if a download has too many bytes, entries, or logs."""
+    if size > MAX_BUFFERED_BYTES or count > MAX_BUFFERED_ENTRIES or logs > MAX_LOGS:
+        raise unverifiable_response_error("sent more log data than the download limit allows")
 
 
 @contextmanager

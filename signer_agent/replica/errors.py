@@ -50,15 +50,6 @@ def missing_entries_error(home: AgentHome) -> UserFacingError:
     return UserFacingError("log.behind", reason, next_step, command=home.command(_EXPORT_LOG))
 
 
-def altered_earlier_log_error(home: AgentHome) -> UserFacingError:
-    """Return the error for earlier logs that lack a release which the administrators listed."""
-    reason = "The coordinator sent earlier logs that omit a release, so they were altered"
-    next_step = "Notify the operator and your auditor. After the logs are restored, delete this copy:"
-    return UserFacingError(
-        "log.broken", reason, next_step, command=f"rm {shell_quote(str(home.all_logs_file))}"
-    )
-
-
 def split_view_error(home: AgentHome) -> UserFacingError:
     """Return the error for a coordinator that has signed two contradictory checkpoints."""
     reason = "The coordinator has signed two histories of the log (a split view), so this agent will not sign"
@@ -77,6 +68,8 @@ def rule_violation_error(error: QuorumsealError, home: AgentHome) -> UserFacingE
     """Return the error for a log entry that violates a rule. A witness must stop at such an entry (W)."""
     if error.code == "format.unknown":
         return UserFacingError(error.code, "The log contains an unknown type of entry", "Upgrade Quorumseal.")
+    if error.code in ("log.missing", "log.seal"):
+        return explain(error, home.option)
     if error.code == "log.outcomes":
         reason = "The coordinator's new policy omits releases or revocations that this computer has seen"
     else:

@@ -68,8 +68,6 @@ def read_log(
     pinned: PinnedOrganization,
     wait_seconds: float,
     time_budget: CoordinatorTimeBudget,
-    *,
-    limits_each_log: bool = False,
 ) -> None:
     """Update the replica with the coordinator's new entries.
 
@@ -79,8 +77,6 @@ def read_log(
         pinned: The organization that the log must belong to.
         wait_seconds: How long the coordinator may wait for a new entry before it responds.
         time_budget: The time limit for downloading and verifying the entries.
-        limits_each_log: Apply the download limits to each log instead of their total. This requires a source
-            that authenticates the first log, because then only the administrators can add logs.
 
     Raises:
         UserFacingError: The coordinator is missing entries that the replica has (``log.behind``), it has
@@ -95,7 +91,7 @@ def read_log(
             from signer_agent.replica.catch_up import catch_up  # Most commands need only one page.
 
             store_page = partial(_store_page, pinned, buffer)
-            page = catch_up(replica, transport, buffer, page, store_page, limits_each_log=limits_each_log)
+            page = catch_up(replica, transport, buffer, page, store_page)
             if page is None:
                 return
         previous, known = replica.state, {log.origin for log in replica.logs()}

@@ -63,7 +63,6 @@ def _choose_artifacts(
     A revocation applies to a file in every version. Revoking a shared file, such as a license, would
     therefore invalidate every other release that contains the file.
     """
-    context.agent.recall(*release)
     released = approved_releases(context.agent.history, release)
     if not released:
         return ()

@@ -53,8 +53,6 @@ class RequestContext(Frozen):
     """For a revocation or hold, the other released versions that contain any of the same files."""
     unlogged_objector: str | None = None
     """This signer's name, if they signed a rejection of these files that never reached the log."""
-    is_in_unread_log: bool = False
-    """Whether the version was released in an earlier log that the agent could not read."""
 
 
 def findings_from_log(request: Request, context: RequestContext, *, at: datetime) -> Iterator[Finding]:
@@ -222,13 +220,12 @@ def _find_affected_releases(request: Request, context: RequestContext) -> Iterat
     """
     committed = (ceremony.request for ceremony in context.ceremonies if ceremony.is_committed)
     released = [earlier for earlier in committed if earlier.action.releases]
-    if not released and not context.is_in_unread_log:
+    if not released:
         yield warning("never-released", f"{request.product} {request.version} was never released")
     own = {artifact.digest for release in released for artifact in release.artifacts}
     if unrelated := [subject.name for subject in request.artifacts if subject.digest not in own]:
-        verb = "may never have been" if context.is_in_unread_log else "were never"
         yield critical(
-            "other-files", f"The request also affects files that {verb} in this version", unrelated
+            "other-files", "The request also affects files that were never in this version", unrelated
         )
     if context.sharing_versions:
         versions = names_text(context.sharing_versions)

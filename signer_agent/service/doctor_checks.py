@@ -96,8 +96,6 @@ def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:
     """Check the connection by synchronizing the log, which also detects an incorrect clock."""
     agent.sync()
     yield passed_check("The coordinator is reachable, and its log is consistent with your copy")
-    if not agent.replica.is_complete:
-        yield passed_check(f"{agent.beginning_text()}. Earlier logs are downloaded when they are needed")
 
 
 def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:

@@ -13,15 +13,12 @@ from typing import TypeVar
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import NOTHING, Subject, read_payload_about, write_payload
-from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
+from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.attachment_reader import MAX_TEXT_CHARS
-from quorumseal.replay.earlier_releases import has_gap_since
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.break_glass import QUARTER
 from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent
@@ -44,11 +41,6 @@ def check_draft(agent: Agent, draft: Statement, *, about: Request | None = None)
 
     Commands call this function before they prompt the user or unlock a key.
     """
-    request = draft if isinstance(draft, Request) else about
-    if request is not None and not isinstance(draft, Rejection):  # A veto must not wait for a download.
-        agent.recall(request.product, request.version)
-        if request.action is Action.BREAK_GLASS and has_gap_since(agent.history, now() - QUARTER):
-            agent.read_all_logs()  # Otherwise, a coordinator could reset the quota by skipping a log.
     check_admissible(
         with_digest(draft, about=about), agent.listed_key(), agent.state, agent.history, at=now()
     )

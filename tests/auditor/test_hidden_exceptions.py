@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation, heads_of
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.statements.policy_settings import Target
@@ -40,30 +40,7 @@ def test_a_planned_log_cannot_hide_the_policies_and_releases_at_the_end_of_the_o
     start_planned_log(org)
     assert explained(org).keys() == {"policies"}
     org.ended_logs = [shown_to_auditor]
-    assert check(org).exit == 3
-    assert [row["severity"] for row in ask(org, "logs")] == ["critical"]
-    assert "The new log follows 2 policies that this copy does not have" in check(org).text
-
-
-def test_a_planned_log_cannot_quietly_make_a_retired_release_valid_again() -> None:
-    (org := auditable_org()).release()
-    outcomes = outcomes_of(org.state, org.store)
-    org.change()
-    start_planned_log(org)
-    assert not explained(org)
-    start_planned_log(org, *outcomes)
-    assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [
-        ("fact", 0),
-        ("critical", 1),
-    ]
-
-
-def test_a_planned_log_cannot_quietly_add_a_revocation_that_no_quorum_approved() -> None:
-    (org := auditable_org()).release()
-    (outcome,) = outcomes_of(org.state, org.store)
-    forged = Revocation(product="widget", version="1.0", artifacts=frozenset(), until=None)
-    start_planned_log(org, outcome, replace(outcome, revocation=forged))
-    assert [(row["severity"], row["unverified_commits"]) for row in ask(org, "logs")] == [("critical", 1)]
+    assert (check(org).exit, check(org).code) == (3, "log.seal")
 
 
 @pytest.mark.parametrize("how", ["policy", "planned log", "reordered log"])

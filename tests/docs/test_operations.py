@@ -158,13 +158,12 @@ def test_the_old_trust_file_still_works_after_the_loss_of_the_coordinator(team: 
 
 
 def test_a_new_log_keeps_releases_unless_it_retires_them(team: ProcessOrg) -> None:
-    guide = Guide("how-to/start-a-new-log.md", team.create_organization())
+    team.create_organization()
     for version in ("1.0", "1.1"):
         team.release(version)
         team.publish(f"widget@{version}")
-    guide.run("alice", "quorumseal policy edit")
-    guide.run("bob", "quorumseal policy sign")
-    guide.check_all_ran()
+    team.run("alice", "policy edit --new-log --yes")
+    team.sign_proposal("bob")
     team.publish("--status")
     assert team.verify("1.1").exit == 0
 

@@ -19,7 +19,6 @@ from quorumseal.replay.log_state import append_entry, start_log
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
 from quorumseal.rpc.transport import (
-    FIRST_LOG,
     ArtifactChunk,
     LogPage,
     PendingPolicyChanges,
@@ -67,8 +66,8 @@ class FakeTransport:
         self.artifacts: dict[bytes, bytes] = {}
         self.proposals: list[Proposal] = []
         self.is_down = False
-        self.recent_log, self.oldest_log = 0, 0
-        """The numbers of the log at which a new agent starts, and of the oldest log that is still stored."""
+        self.oldest_log = 0
+        """The number of the log that a new agent receives first."""
         self.change_page: Callable[[LogPage], LogPage] = lambda page: page
         self.take: Callable[[Envelope], object] = lambda envelope: self.org.submit(envelope)
         self.finished: list[tuple[str, int, int, bytes]] = []
@@ -81,7 +80,7 @@ class FakeTransport:
         self.org.log_key = f"log/{number}"
 
     def start_planned_log(self) -> None:
-        """Start a log as ``policy edit --new-log`` does. New agents then start at the log that this ends."""
+        """Start a log as ``policy edit --new-log`` does."""
         org, number = self.org, len(self.finished)
         state = org.state
         self.finished.append((state.policy.log.origin, state.first, state.size, org.checkpoint()))
@@ -90,15 +89,13 @@ class FakeTransport:
         for name in ("alice", "bob"):
             proposal = sign_proposal(proposal, secret(name), state)
         org.adopt(proposal)
-        self.recent_log = number
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         self._count("wait" if wait_seconds else "read")
         state = self.org.state
         logs = [*self.finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]
         origins = [log[0] for log in logs]
-        beginnings = {None: self.recent_log, FIRST_LOG: self.oldest_log}
-        number = origins.index(origin) if origin in origins else beginnings.get(origin, len(logs) - 1)
+        number = origins.index(origin) if origin in origins else len(logs) - 1 if origin else self.oldest_log
         if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
             number, start = number + 1, 0
         origin, first, end, checkpoint = logs[number]

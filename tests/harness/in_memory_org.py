@@ -271,13 +271,16 @@ class InMemoryOrg:
                 state_machine.add_cosignature(self.cosignature(witness))
 
     def propose(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> Proposal:
-        """Return a signed proposal for the next policy. If it starts a new log, it inherits all outcomes."""
+        """Return a signed proposal for the next policy. A new log gets the seal and all outcomes."""
         state = self.state
         policy = replace(
             state.policy, **{"history": state.policy.lineage, "seen": state.witness_state.head, **changes}
         )
-        proposal = proposal_of(policy, root and replace(root, previous=state.root.digest), by, state)
         is_new_log = policy.log.origin != state.policy.log.origin
+        notes = {name: value for name, value in (policy.notes or {}).items() if name != "seal"}
+        if is_new_log or "seal" in (policy.notes or {}):
+            policy = replace(policy, notes={**notes, "seal": state.seal} if is_new_log else notes)
+        proposal = proposal_of(policy, root and replace(root, previous=state.root.digest), by, state)
         return replace(proposal, inherited=outcomes_of(state, self.store)) if is_new_log else proposal
 
     def adopt(self, proposal: Proposal) -> None:
@@ -293,8 +296,12 @@ class InMemoryOrg:
     def change_by_newer_version(self, **changes: Any) -> None:
         """Log a policy without the coordinator's own checks. By default, it has one unknown setting."""
         changes = changes or {"notes": {**(self.state.policy.notes or {}), "future_setting": True}}
-        proposal = self.propose(**changes)
-        body = PolicyEntryBody(signed=build_signed_policy(proposal, self.state), inherited=()).to_json()
+        self.force_policy(self.propose(**changes))
+
+    def force_policy(self, proposal: Proposal) -> None:
+        """Log a proposal without the coordinator's own checks. The readers' checks still apply."""
+        signed = build_signed_policy(proposal, self.state)
+        body = PolicyEntryBody(signed=signed, inherited=proposal.inherited).to_json()
         entry = Entry(type=EntryType.POLICY, at=self.now, policy=proposal.policy.digest, body=body)
         self.state = append_entry(self.state, entry, self.store, at=self.now)
         self.force("status", {"head": self.state.witness_state.head})

@@ -134,17 +134,20 @@ def test_a_new_log_must_inherit_exactly_the_outcomes_in_the_signers_replica() ->
     apply_edit(org, renew=True)
     honest = log_change(org, "acme/2")
     check_change(honest, context_of(org), at=org.now)
-    for inherited in ((), (*honest.inherited, Outcome(commit=FIRST_HEAD))):
+    for inherited, code in (
+        ((), "proposal.unsafe"),
+        ((*honest.inherited, Outcome(commit=FIRST_HEAD)), "proposal.incomplete releases"),
+    ):
         hostile = replace(with_policy(honest, seen=heads_of(inherited)[-1]), inherited=inherited)
-        assert "exactly the releases" in error_of(partial(check_change, hostile, context_of(org), at=org.now))
+        assert answer(check_change, hostile, context_of(org), at=org.now) == code
 
 
 def test_a_new_log_whose_history_has_an_unknown_policy_is_refused() -> None:
-    """Witnesses follow such a log (W5), and verifiers would accept a release under that policy."""
+    """The specification allows such a log (W5), and verifiers would accept a release under that policy."""
     org = org_from_file()
     honest = log_change(org, "acme/2")
     hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
-    assert answer(check_change, hostile, context_of(org), at=org.now) == "proposal.unsafe"
+    assert answer(check_change, hostile, context_of(org), at=org.now) == "proposal.stale"
 
 
 @pytest.mark.parametrize("days", [0, 400])

@@ -15,7 +15,6 @@ from quorumseal.policy.proposal_checks import changes_only_log, check_change, ch
 from quorumseal.policy.proposal_review import review_change
 from quorumseal.policy.retirement import check_retirement, draft_new_log, select_retired
 from quorumseal.replay.ceremony_state import ceremonies_of
-from quorumseal.replay.earlier_releases import list_earlier_releases
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.proposals import Proposal
@@ -154,19 +153,6 @@ def test_the_review_names_the_retired_releases_and_reports_no_change_to_revoked_
     check_since(proposal, context_of(org), org.now)
 
 
-def test_outcomes_from_a_lost_log_are_retired_by_the_start_of_the_current_log_and_are_counted() -> None:
-    org = org_from_file()
-    lost = (Outcome(commit=FIRST_HEAD),)
-    log = replace(org.state.policy.log, origin="acme/restored")
-    org.adopt(replace(org.propose(log=log, seen=heads_of(lost)[-1]), inherited=lost))
-    assert answer(select_retired, context_of(org), org.now, set()) == "policy.incorrect"
-    retired = select_retired(context_of(org), org.now + DAY, set())
-    review = review_change(
-        draft_new_log(context_of(org), retired, origin="acme/2", at=org.now), context_of(org), at=org.now
-    )
-    assert "1 release from an earlier log" in notice_texts(review.warnings)[0]
-
-
 @pytest.mark.slow
 def test_a_signer_refuses_a_new_log_that_does_more_than_retire() -> None:
     org = org_with_old_releases()
@@ -184,7 +170,8 @@ def test_a_signer_refuses_a_new_log_that_does_more_than_retire() -> None:
     assert check(third, fourth, fifth) == "proposal.incomplete releases"
     swapped = (revocation, fourth, third, fifth)
     assert check(*swapped, revoked_keys=cut_at(heads_of(swapped)[3])) == "proposal.unsafe"
-    assert check(*honest.inherited, Outcome(commit=FIRST_HEAD)) == "proposal.unsafe"
+    assert check(*honest.inherited, Outcome(commit=FIRST_HEAD)) == "proposal.incomplete releases"
+    assert check(*honest.inherited, history=(*honest.policy.history, FIRST_HEAD)) == "proposal.stale"
     assert check(*honest.inherited, fifth) == "proposal.unsafe"
     hostile_changes: list[dict[str, Any]] = [
         {"revoked_keys": cut_at(honest.policy.seen)},
@@ -192,7 +179,6 @@ def test_a_signer_refuses_a_new_log_that_does_more_than_retire() -> None:
         {"revoked_keys": ()},
         {"revoked_keys": (*honest.policy.revoked_keys, *revoked_keys("other", FIRST_HEAD))},
         {"rules": honest.policy.rules[:1]},
-        {"history": (*honest.policy.history, FIRST_HEAD)},
         {"log": replace(honest.policy.log, key=key("log/2"))},
         {"expires": org.now + 3000 * DAY},
     ]
@@ -242,19 +228,6 @@ def test_a_long_list_of_retired_releases_is_summarized(monkeypatch: pytest.Monke
     warning, kept = notice_texts(review_change(draft_retirement(org), context_of(org), at=org.now).warnings)
     assert kept == "No earlier release of widget stays valid."
     assert warning.endswith("starting with the newest: 4, 3, and 2 more.")
-
-
-@pytest.mark.parametrize("origin", ["acme/2", "acme/other"])
-def test_signers_refuse_a_list_of_earlier_releases_that_they_cannot_reproduce(origin: str) -> None:
-    org = org_with_old_releases()
-    honest = draft_new_log(context_of(org), set(), origin="acme/2", at=org.now)
-    check_change(honest, context_of(org), at=org.now)
-    complete = list_earlier_releases(org.store)
-    listed = replace(complete, earlier_releases=b"") if origin == "acme/2" else complete
-    forged = with_policy(
-        honest, notes={**(honest.policy.notes or {}), "earlier_releases": listed.digest_for(origin)}
-    )
-    assert answer(check_change, forged, context_of(org), at=org.now) == "proposal.unsafe"
 
 
 def test_a_new_log_lists_the_blocked_keys_and_later_drafts_do_not() -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The blocks of a new log are those that the administrators signed, whatever the finished log contains."""
+"""The blocks of a new log are those that the administrators signed."""
 
 from typing import Any
 
@@ -8,10 +8,8 @@ import pytest
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.replay.key_blocks import keys_of
-from quorumseal.replay.log_state import append_entry, start_log
-from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.log_state import append_entry
 from quorumseal.rules.proposals import Proposal, build_signed_policy
-from tests.harness.agents import branch_of
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key
 from tests.kernel.results import answer
@@ -29,20 +27,18 @@ def entry_of(org: InMemoryOrg, proposal: Proposal) -> Entry:
 
 
 @pytest.mark.parametrize("settings", [{}, {"future_setting": 1}])
-def test_every_reader_of_a_new_log_has_the_same_blocks(settings: dict[str, Any]) -> None:
+def test_a_new_log_keeps_its_blocks_even_if_other_settings_are_unreadable(settings: dict[str, Any]) -> None:
     org = InMemoryOrg()
-    truncated = branch_of(org)
     org.block("dan", "alice bob")
     entry = entry_of(org, propose_log(org, blocks=sorted(org.state.blocked), **settings))
-    states = [append_entry(reader.state, entry, reader.store, at=org.now) for reader in (org, truncated)]
-    states.append(start_log(entry, MemoryStore(), pinned=None, at=org.now))
-    assert {state.blocked for state in states} == {keys_of("dan", org.state.policy, org.state.root)}
+    state = append_entry(org.state, entry, org.store, at=org.now)
+    assert state.blocked == keys_of("dan", org.state.policy, org.state.root)
 
 
-def test_a_new_log_that_was_signed_before_a_block_cannot_end_it() -> None:
+def test_a_new_log_cannot_end_a_block_by_omitting_it() -> None:
     org = InMemoryOrg()
-    proposal = propose_log(org)
     org.block("dan", "alice bob")
+    proposal = propose_log(org)
     assert answer(org.adopt, proposal) == "proposal.incomplete blocks"
     assert answer(append_entry, org.state, entry_of(org, proposal), org.store, at=org.now) == "log.blocks"
 

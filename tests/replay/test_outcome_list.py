@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that reading stored entries and inherited outcomes on demand gives the kernel's results."""
 
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -29,9 +29,11 @@ HOLD = Outcome(
 
 
 def org_that_inherited(*outcomes: Outcome) -> InMemoryOrg:
+    """Start a log with arbitrary outcomes, which only the kernel checks."""
     org = InMemoryOrg()
     proposal = org.propose(log=witnessed_log(origin="acme/2"), seen=heads_of(outcomes)[-1])
-    org.adopt(replace(proposal, inherited=outcomes))
+    with patch("quorumseal.replay.log_state._check_new_log"):
+        org.force_policy(replace(proposal, inherited=outcomes))
     return org
 
 

@@ -923,10 +923,7 @@ type ReadLogRequest struct {
 	// The number of entries of that log that the caller already has.
 	StartIndex uint64 `protobuf:"varint,2,opt,name=start_index,json=startIndex,proto3" json:"start_index,omitempty"`
 	// How long to wait if there are no new entries. The maximum is 60 seconds.
-	MaxWait *durationpb.Duration `protobuf:"bytes,3,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
-	// If origin is empty, this skips the old logs. The response then starts at the newest finished log that
-	// lists the releases of its predecessors, or at the first log if there is no such log.
-	SkipOldLogs   bool `protobuf:"varint,4,opt,name=skip_old_logs,json=skipOldLogs,proto3" json:"skip_old_logs,omitempty"`
+	MaxWait       *durationpb.Duration `protobuf:"bytes,3,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -982,13 +979,6 @@ func (x *ReadLogRequest) GetMaxWait() *durationpb.Duration {
 	return nil
 }
 
-func (x *ReadLogRequest) GetSkipOldLogs() bool {
-	if x != nil {
-		return x.SkipOldLogs
-	}
-	return false
-}
-
 // The result of ReadLog.
 type ReadLogResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1005,7 +995,10 @@ type ReadLogResponse struct {
 	// The log's checkpoint, as a signed note. It is empty except on the last page of each log.
 	Checkpoint []byte `protobuf:"bytes,5,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	// Whether this is the final page, with no more entries in this log or in a successor log.
-	IsLastPage    bool `protobuf:"varint,6,opt,name=is_last_page,json=isLastPage,proto3" json:"is_last_page,omitempty"`
+	IsLastPage bool `protobuf:"varint,6,opt,name=is_last_page,json=isLastPage,proto3" json:"is_last_page,omitempty"`
+	// The total size of the entries in all of the organization's logs. It is zero on the final page. Nothing
+	// proves this figure, so use it only to show progress and to estimate the disk space that is needed.
+	HistoryBytes  uint64 `protobuf:"varint,7,opt,name=history_bytes,json=historyBytes,proto3" json:"history_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1080,6 +1073,13 @@ func (x *ReadLogResponse) GetIsLastPage() bool {
 		return x.IsLastPage
 	}
 	return false
+}
+
+func (x *ReadLogResponse) GetHistoryBytes() uint64 {
+	if x != nil {
+		return x.HistoryBytes
+	}
+	return 0
 }
 
 // The input of SubmitCosignature.
@@ -3267,13 +3267,12 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1aB\n" +
 	"\x14PendingSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa3\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x7f\n" +
 	"\x0eReadLogRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1f\n" +
 	"\vstart_index\x18\x02 \x01(\x04R\n" +
 	"startIndex\x124\n" +
-	"\bmax_wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x12\"\n" +
-	"\rskip_old_logs\x18\x04 \x01(\bR\vskipOldLogs\"\xc2\x01\n" +
+	"\bmax_wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\"\xe7\x01\n" +
 	"\x0fReadLogResponse\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1f\n" +
 	"\vstart_index\x18\x02 \x01(\x04R\n" +
@@ -3284,7 +3283,8 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"checkpoint\x18\x05 \x01(\fR\n" +
 	"checkpoint\x12 \n" +
 	"\fis_last_page\x18\x06 \x01(\bR\n" +
-	"isLastPage\":\n" +
+	"isLastPage\x12#\n" +
+	"\rhistory_bytes\x18\a \x01(\x04R\fhistoryBytes\":\n" +
 	"\x18SubmitCosignatureRequest\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\x01 \x01(\fR\n" +

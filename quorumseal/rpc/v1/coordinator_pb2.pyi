@@ -573,17 +573,12 @@ class ReadLogRequest(_message.Message):
     ORIGIN_FIELD_NUMBER: _builtins.int
     START_INDEX_FIELD_NUMBER: _builtins.int
     MAX_WAIT_FIELD_NUMBER: _builtins.int
-    SKIP_OLD_LOGS_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
     """The origin (unique name) of the log that the caller has been reading. It is empty if the caller has not
     read any log yet.
     """
     start_index: _builtins.int
     """The number of entries of that log that the caller already has."""
-    skip_old_logs: _builtins.bool
-    """If origin is empty, this skips the old logs. The response then starts at the newest finished log that
-    lists the releases of its predecessors, or at the first log if there is no such log.
-    """
     @_builtins.property
     def max_wait(self) -> _duration_pb2.Duration:
         """How long to wait if there are no new entries. The maximum is 60 seconds."""
@@ -594,11 +589,10 @@ class ReadLogRequest(_message.Message):
         origin: _builtins.str = ...,
         start_index: _builtins.int = ...,
         max_wait: _duration_pb2.Duration | None = ...,
-        skip_old_logs: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait", "origin", b"origin", "skip_old_logs", b"skip_old_logs", "start_index", b"start_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["max_wait", b"max_wait", "origin", b"origin", "start_index", b"start_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -616,6 +610,7 @@ class ReadLogResponse(_message.Message):
     FRONTIER_FIELD_NUMBER: _builtins.int
     CHECKPOINT_FIELD_NUMBER: _builtins.int
     IS_LAST_PAGE_FIELD_NUMBER: _builtins.int
+    HISTORY_BYTES_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
     """The origin of the log that the entries belong to. If the caller has reached the end of a log that has a
     successor, this is the successor's origin. It is empty until the organization has been created.
@@ -626,6 +621,10 @@ class ReadLogResponse(_message.Message):
     """The log's checkpoint, as a signed note. It is empty except on the last page of each log."""
     is_last_page: _builtins.bool
     """Whether this is the final page, with no more entries in this log or in a successor log."""
+    history_bytes: _builtins.int
+    """The total size of the entries in all of the organization's logs. It is zero on the final page. Nothing
+    proves this figure, so use it only to show progress and to estimate the disk space that is needed.
+    """
     @_builtins.property
     def entries(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """Consecutive log entries, each as canonical JSON."""
@@ -645,10 +644,11 @@ class ReadLogResponse(_message.Message):
         frontier: _abc.Iterable[_builtins.bytes] | None = ...,
         checkpoint: _builtins.bytes = ...,
         is_last_page: _builtins.bool = ...,
+        history_bytes: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["checkpoint", b"checkpoint", "entries", b"entries", "frontier", b"frontier", "is_last_page", b"is_last_page", "origin", b"origin", "start_index", b"start_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["checkpoint", b"checkpoint", "entries", b"entries", "frontier", b"frontier", "history_bytes", b"history_bytes", "is_last_page", b"is_last_page", "origin", b"origin", "start_index", b"start_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -20,7 +20,6 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.policy import RevokedKey
-from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import CeremonyState, approved_request
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.replay.log_store import MemoryStore, StoredEntry
@@ -86,19 +85,14 @@ def test_a_revoked_key_affects_only_the_releases_after_its_cutoff(last_good: int
     assert affected(org, position) == expected
 
 
-@pytest.mark.parametrize(
-    ("retired", "has_gap", "expected"), [(0, False, ""), (2, False, "21"), (0, True, "4321")]
-)
-def test_a_new_log_affects_only_the_releases_that_it_retires_unless_there_is_a_gap(
-    retired: int, has_gap: bool, expected: str
-) -> None:
+@pytest.mark.parametrize(("retired", "expected"), [(0, ""), (2, "21")])
+def test_a_new_log_affects_only_the_releases_that_it_retires(retired: int, expected: str) -> None:
     org = InMemoryOrg()
     release_all(org, "1234")
     position = org.state.size
     org.change()
     assert affected(org, position) == ""
-    unknown = [Outcome(commit=digest_of(b"lost with the old log"))] * has_gap
-    start_new_log(org, (*outcomes_of(org.state, org.store)[retired:], *unknown))
+    start_new_log(org, outcomes_of(org.state, org.store)[retired:])
     assert affected(org, position) == expected
 
 

@@ -10,7 +10,7 @@ from tests.harness.process_org import OPERATOR, open_process_org
 pytestmark = pytest.mark.slow
 
 
-def test_a_late_joiner_approves_from_the_recent_logs_and_revokes_an_old_release(tmp_path: Path) -> None:
+def test_a_late_joiner_approves_a_new_release_and_revokes_an_old_release(tmp_path: Path) -> None:
     with open_process_org(tmp_path) as team:
         team.create_organization()
         for version in "12":
@@ -19,17 +19,14 @@ def test_a_late_joiner_approves_from_the_recent_logs_and_revokes_an_old_release(
             team.sign_proposal("bob")
 
         invitation = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
-        joined = team.join("dave", invitation)
-        assert "copy of the log begins on" in joined.text
+        team.join("dave", invitation)
         key = team.run("dave", "join --yes --json").json["key"]
         team.run("alice", f"policy edit --add dave=security --key {key} --yes")
         team.sign_proposal("bob")
 
-        all_logs = team.computer("dave") / ".quorumseal/all-logs.sqlite"
         team.release("3", approvers="dave bob carol")
-        assert not all_logs.exists()
 
         team.run("dave", "revoke widget@1 --reason Broken --yes")
         team.run("alice", "approve widget@1 --yes")
-        assert (team.state("1", "dave"), all_logs.exists()) == ("revoked", True)
+        assert team.state("1", "dave") == "revoked"
         assert "no rule violations" in team.run("dave", "audit check", exit_code=None).text

@@ -13,6 +13,7 @@ from signer_agent.replica import download_buffer
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
 from tests.harness.documents import need
 from tests.harness.in_memory_org import ROOT
+from tests.kernel.results import OK, answer
 
 
 def interrupt(agent_factory: AgentFactory, name: str, pages: int, link: FakeTransport | None = None) -> None:
@@ -140,7 +141,7 @@ def test_a_forged_draft_that_fills_the_disk_does_not_block_the_real_log(
     interrupt(agent_factory, "dan", forged.org.state.size - start - 1, forged)
     query = "SELECT total(length(data)) FROM entries WHERE position >= ?"
     ((size,),) = agent_factory.open("dan").replica.database.run(query, start)
-    usage = SimpleNamespace(free=download_buffer._MIN_FREE_BYTES + 2 * size - 1)
+    usage = SimpleNamespace(free=download_buffer._MIN_FREE_BYTES + size - 1)
     monkeypatch.setattr("shutil.disk_usage", lambda _: usage)
     assert code_of(agent_factory.open("dan").sync) == "home.cannot_write"
     assert agent_factory.synced("dan").state == agent_factory.org.state
@@ -150,10 +151,39 @@ def test_the_limit_on_logs_applies_while_catching_up(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = agent_factory.synced("dan").state
-    monkeypatch.setattr("signer_agent.replica.catch_up.MAX_LOGS", 0)
+    monkeypatch.setattr(download_buffer, "MAX_LOGS", 0)
     agent_factory.link.start_new_log()
     agent_factory.link.start_new_log()
     agent_factory.org.release()
     agent_factory.link.page_entries = 1
     assert code_of(agent_factory.open("dan").sync) == "log.proof"
     assert agent_factory.open("dan").state == before
+
+
+@pytest.mark.slow
+def test_a_bloated_log_does_not_keep_a_new_agent_out(
+    agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for limit in ("MAX_BUFFERED_BYTES", "MAX_BUFFERED_ENTRIES", "MAX_LOGS"):
+        monkeypatch.setattr(download_buffer, limit, 1)
+    agent_factory.org.release()
+    for _ in range(2):
+        agent_factory.link.start_new_log()
+    assert agent_factory.synced("dan").state == agent_factory.org.state
+
+
+@pytest.mark.parametrize(("free_bytes", "code"), [(3_000_000_000, OK), (2_000_000_000, "home.cannot_write")])
+def test_a_new_agent_says_how_much_disk_space_it_needs_before_it_stores_anything(
+    agent_factory: AgentFactory,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    free_bytes: int,
+    code: str,
+) -> None:
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free_bytes))
+    agent_factory.link.page_entries = 1
+    agent_factory.link.change_page = lambda page: replace(page, history_bytes=1_000_000_000)
+    dan = agent_factory.open("dan")
+    assert answer(dan.sync) == code
+    assert (count_stored(dan) > 0) == (code == OK)
+    assert capsys.readouterr().err.count("needs 2,500 MB of free disk space") == 1

@@ -9,13 +9,12 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
 from quorumseal.replay.ceremony_state import ceremonies_of
-from quorumseal.rpc.transfer_files import check_split_view_proof
 from quorumseal.rpc.transport import LogPage
 from signer_agent.agent import Agent
 from signer_agent.replica import download_buffer
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
 from tests.harness.documents import DAY, need, sign
-from tests.harness.in_memory_org import ROOT, witnessed_log
+from tests.harness.in_memory_org import ROOT
 from tests.harness.keys import secret
 
 pytestmark = pytest.mark.slow
@@ -183,53 +182,29 @@ def test_a_rolled_back_log_is_reported_and_sync_resumes_once_it_is_restored(
     assert dan.sync_error is None
 
 
-@pytest.mark.parametrize("requests_on_the_other_branch", [1, 2, 3, 9])
-def test_a_split_view_is_saved_as_a_proof_and_stops_all_signing(
-    agent_factory: AgentFactory, requests_on_the_other_branch: int
-) -> None:
-    one, other = agent_factory.org, branch_of(agent_factory.org)
-    one.approve(one.submit_request(), "bob")
-    for number in range(requests_on_the_other_branch):
-        other.submit_request(version=f"2.{number}")
-    dan, agent_factory.link.org = agent_factory.synced("dan"), other
-    assert code_of(dan.sync) == "log.fork"
-
-    (proof,) = dan.replica.split_view_proofs()
-    proved = check_split_view_proof(proof, ORIGIN, [secret("log").public])
-    assert set(proved) == {one.state.checkpoint, other.state.checkpoint}
-    agent_factory.link.org, later = one, agent_factory.open("dan")
-    assert code_of(later.sync) == code_of(lambda: later.send(sign(one.draft("dan"), "dan"), ())) == "log.fork"
-    assert proof in later.copy()
-
-
-def test_a_checkpoint_signed_by_a_retired_log_key_is_not_treated_as_a_split_view(
-    agent_factory: AgentFactory,
-) -> None:
-    thief = branch_of(agent_factory.org)
-    agent_factory.org.change(log=witnessed_log(by="log/next"))
-    agent_factory.org.log_key, honest = "log/next", agent_factory.org
-    thief.submit_request()
-    dan, agent_factory.link.org = agent_factory.synced("dan"), thief
-    assert code_of(dan.sync) == "log.proof"
-    agent_factory.link.org = honest
-    assert dan.sync() == honest.state
-
-
-@pytest.mark.parametrize("requests_on_the_other_branch", [0, 1, 9])
+@pytest.mark.parametrize("statuses_on_the_other_branch", [0, 1, 9])
 @pytest.mark.parametrize("has_noticed", [False, True])
-def test_an_agent_follows_a_new_log_even_if_its_replica_is_ahead_or_diverged(
-    agent_factory: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
+@pytest.mark.parametrize("loses_a_request", [False, True])
+def test_an_agent_that_is_ahead_or_diverged_follows_a_new_log_only_if_it_loses_nothing(
+    agent_factory: AgentFactory, statuses_on_the_other_branch: int, has_noticed: bool, loses_a_request: bool
 ) -> None:
-    other = branch_of(agent_factory.org)
-    agent_factory.org.approve(agent_factory.org.submit_request(), "bob")
-    for number in range(requests_on_the_other_branch):
-        other.submit_request(version=f"2.{number}")
+    org, other = agent_factory.org, branch_of(agent_factory.org)
+    if loses_a_request:
+        org.submit_request()
+    for branch, count in (org, 2), (other, statuses_on_the_other_branch):
+        for _ in range(count):
+            branch.now += DAY / (1000 if branch is org else 2000)
+            branch.force("status", {"head": branch.state.witness_state.head})
     dan, agent_factory.link.org = agent_factory.synced("dan"), other
     assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
-    other.now = max(other.now, dan.state.witness_state.at)
+    before = dan.state
+    other.now = max(other.now, before.witness_state.at)
     agent_factory.link.start_new_log()
-    assert dan.sync().checkpoint == other.state.checkpoint
-    assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint
+    if loses_a_request:
+        assert (code_of(dan.sync), dan.state) == ("log.seal", before)
+    else:
+        assert dan.sync().checkpoint == other.state.checkpoint
+        assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint
 
 
 def test_a_new_log_that_forgets_a_revocation_is_not_followed(agent_factory: AgentFactory) -> None:
