@@ -137,6 +137,13 @@ def test_a_wheel_with_another_zip_in_its_raw_bytes_is_refused() -> None:
     assert read(wheel, "w.jar").incomplete == ""
 
 
+def test_an_end_record_that_begins_in_the_last_bytes_of_a_wheels_directory_is_refused() -> None:
+    # The last entry's offset is the signature, and its name and the real record supply the disk numbers.
+    wheel = write_zip([FIRST, METADATA, Member("PK")])
+    wheel = wheel[:-28] + b"PK\5\6" + wheel[-24:]
+    assert "contains another zip" in read(wheel, "w.whl").incomplete
+
+
 @pytest.mark.parametrize("data", UNAMBIGUOUS.values(), ids=UNAMBIGUOUS)
 def test_an_unambiguous_zip_is_accepted(data: bytes) -> None:
     inventory = read(data, "w.whl")
