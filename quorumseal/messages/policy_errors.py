@@ -63,6 +63,11 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     # Targets.
     "not_a_publisher": ("A target names the publisher {name}, which is not a machine signer with the role "
         "publishers", 'After that machine has joined, add {name} = ["publishers"] under [machines].'),
+    "image_without_staging": ("The target {name} has an oci: location, so it needs staging instead of files",
+        'Name the repository to which CI pushes the image, as in staging = "HOST/NAME".'),
+    "target_moved": ("The target {name} had another product or location in an earlier policy, and a target "
+        "cannot be moved", "Give the new target a new name. Keep the old target for as long as its releases "
+        "may need to be withdrawn."),
     "publisher_too_powerful": ("{name} is a publisher, so it may not request, approve, or veto, but its role "
         "{role} can", "Use a separate machine signer, and name none of its roles in a rule."),
 

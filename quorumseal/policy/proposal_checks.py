@@ -27,13 +27,14 @@ from quorumseal.policy.report_types import unsafe
 from quorumseal.policy.retirement import check_retirement, is_retirement
 from quorumseal.policy.satisfiability import check_policy_config
 from quorumseal.replay.log_store import MemoryStore
-from quorumseal.replay.policy_lookup import is_planned_log
+from quorumseal.replay.policy_lookup import all_policies, is_planned_log
 from quorumseal.rules.proposals import Proposal, check_valid_successor
 from quorumseal.statements.policy_settings import (
     agent_keys_of,
     blocks_of,
     is_demo,
     require_settings,
+    targets_in,
     unblocks_of,
 )
 
@@ -94,10 +95,25 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
             raise unsafe("revocation_weakened")
     if reuses_second_key(hybrid_keys_of(policy, proposal.root or state.root), context):
         raise unsafe("second_key_reused")
+    _check_target_names(policy, context)
     check_holders(state.root.organization, state.policy, policy)
     if is_demo(policy) != is_demo(state.policy):
         raise unsafe("demo_changed")
     check_expiry(policy, at)
+
+
+def _check_target_names(policy: Policy, context: PolicyContext) -> None:
+    """Reject a policy in which a target's name has another product or location than it ever had before.
+
+    Receipts name only the target, so moving one would hide a revoked release at the old location.
+    """
+    places = {target.name: (target.product, target.location) for target in targets_in(policy)}
+    if targets_in(policy) != targets_in(context.state.policy):
+        for old in (
+            target for logged in all_policies(context.history) for target in targets_in(logged.policy)
+        ):
+            if old.name in places and places[old.name] != (old.product, old.location):
+                raise unsafe("target_moved", name=old.name)
 
 
 def check_sponsored(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:

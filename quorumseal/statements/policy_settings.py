@@ -327,7 +327,7 @@ def published_images(request: Request, policy: Policy) -> list[RequestedImage]:
         policy: The policy that the request names, so that every party computes the same references.
     """
     tag = request.version.replace("+", "_")  # A tag cannot contain "+".
-    targets = [target for target in _targets_of(policy) if target.product == request.product]
+    targets = [target for target in targets_in(policy) if target.product == request.product]
     published = []
     for image in images_in(request.artifacts):
         locations = sorted({str(target.location) for target in targets if target.staging == image.repository})
@@ -336,7 +336,7 @@ def published_images(request: Request, policy: Policy) -> list[RequestedImage]:
     return published
 
 
-def _targets_of(policy: Policy) -> tuple[Target, ...]:
+def targets_in(policy: Policy) -> tuple[Target, ...]:
     """Return a policy's targets if they are fully readable, even if its other settings are not."""
     fields = FieldReader({"targets": (policy.notes or {}).get("targets")})
     with suppress(QuorumsealError):
