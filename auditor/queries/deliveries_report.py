@@ -16,7 +16,7 @@ from quorumseal.record.timeline import receipt_text
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import revocations_of
-from quorumseal.rules.delivery import DeliveryState, deliveries_of, may_be_at_target
+from quorumseal.rules.delivery import STILL_AT_TARGET, deliveries_of
 from quorumseal.rules.release_validity import applicable_revocations
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 
@@ -67,14 +67,9 @@ def _not_withdrawn(ceremony: CeremonyState, audit: AuditContext) -> Iterator[Aud
     entries = (stored.entry for stored in store.find(index_keys.revocations(request.product)))
     revoked_at = min((entry.at for entry in entries if entry.digest in revoked), default=audit.at)
     deliveries = deliveries_of(ceremony, audit.state, store, at=audit.at)
-    withdrawn = {delivery.target.name for delivery in deliveries if delivery.state is DeliveryState.WITHDRAWN}
-    receipts = ceremony.declarations(Receipt)
-    for target, last in {receipt.target: receipt for receipt in receipts}.items():
-        outcomes = [receipt.outcome for receipt in receipts if receipt.target == target]
-        # The last receipt matters if the policy no longer has the target.
-        if may_be_at_target(outcomes) and not (
-            target in withdrawn or last.outcome is DeliveryOutcome.WITHDRAWN
-        ):
+    remaining = {delivery.target.name for delivery in deliveries if delivery.state in STILL_AT_TARGET}
+    for target, last in {receipt.target: receipt for receipt in ceremony.declarations(Receipt)}.items():
+        if target in remaining:
             message = (
                 f"{ceremony.release} was revoked, but no publisher reported withdrawing it from {target}"
             )

@@ -30,7 +30,7 @@ from quorumseal.replay.ceremony_state import find_ceremonies, load_ceremony
 from quorumseal.replay.log_state import LogState, find_witnessed_status
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
-from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
+from quorumseal.rules.delivery import STILL_AT_TARGET, DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.terminal.times import day_text
 
 LOW_FREE_BYTES: Final = 1 << 30
@@ -41,7 +41,6 @@ _MAX_APPROVAL_TIME: Final = timedelta(days=2)
 _MAX_COMMITS: Final = 1000
 """The most commits that one measurement reads, which covers 30 days at the supported rate."""
 _INTENDED: Final = (DeliveryReason.MANUAL, DeliveryReason.HELD, DeliveryReason.DEMO)
-_STILL_THERE: Final = (DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN)
 _WITHDRAWAL_NOTICE: Final = timedelta(days=7)
 """The warning must end by itself, because the log does not record a withdrawal by hand."""
 _MAX_REVOCATIONS: Final = 100
@@ -128,7 +127,12 @@ class ProgressMonitor:
         for digest in [*self._awaited]:
             ceremony = load_ceremony(history, digest)
             deliveries = deliveries_of(ceremony, state, history, at=at)
-            ended = (DeliveryState.DELIVERED, DeliveryState.SKIPPED, DeliveryState.WITHDRAWN, *_STILL_THERE)
+            ended = (
+                DeliveryState.DELIVERED,
+                DeliveryState.SKIPPED,
+                DeliveryState.WITHDRAWN,
+                *STILL_AT_TARGET,
+            )
             reasons = {delivery.reason for delivery in deliveries if delivery.state not in ended}
             if not reasons or at > ceremony.request.signed_at + MAX_REQUEST_AGE:
                 self._awaited.remove(digest)
@@ -168,7 +172,7 @@ class ProgressMonitor:
             next_step = "To find the release, ask a member to run:"
             yield UserFacingError("health.undelivered", reason, next_step, command="quorumseal list")
 
-        if any(found in _STILL_THERE for found in _states_after_revocations(state, history, at)):
+        if any(found in STILL_AT_TARGET for found in _states_after_revocations(state, history, at)):
             reason = "A release that was revoked more than an hour ago may still be at one of its targets"
             next_step, command = "To find it, ask a member to run:", "quorumseal audit query deliveries"
             yield UserFacingError("health.not_withdrawn", reason, next_step, command=command)

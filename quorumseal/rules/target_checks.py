@@ -1,16 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Refuses a release early if it lacks a file that one of its product's targets needs.
-
-Files that were already approved for the same version are exempt. Otherwise, a break-glass release that lacks
-a file could never be ratified, and a release that predates a target could not be approved again.
-"""
+"""Relates a release to the targets of a policy: which files they need, and which ones the approvers saw."""
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
-from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.receipts import published_targets
 from quorumseal.statements.notes import Unreadable
-from quorumseal.statements.policy_settings import PolicySettings
+from quorumseal.statements.policy_settings import PolicySettings, Target, settings_of
+
+
+def is_approved_for(release: CeremonyState, target: Target) -> bool:
+    """Return whether a release's own policy had a publisher deliver the same files to a target.
+
+    Otherwise, a later policy and one person's go-ahead could publish what the approvers meant to keep back.
+    """
+    request = release.request
+    return any(
+        (own.name, own.location, own.staging, own.files)
+        == (target.name, target.location, target.staging, target.files)
+        for own in published_targets(settings_of(release.policy), request.product)
+        if own.break_glass or not request.action.is_temporary
+    )
+
+
+def has_new_target(release: CeremonyState, settings: PolicySettings | Unreadable) -> bool:
+    """Return whether a new request for a release's files would let them reach another target."""
+    return any(
+        all(target.matches(release.request).values()) and not is_approved_for(release, target)
+        for target in published_targets(settings, release.request.product)
+    )
 
 
 def check_target_files(request: Request, settings: PolicySettings | Unreadable, history: LogHistory) -> None:

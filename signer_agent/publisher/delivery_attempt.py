@@ -19,7 +19,14 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.receipts import published_targets
 from quorumseal.rpc.artifact_transfer import download_artifact
 from quorumseal.rules.bundle_builder import bundle_name
-from quorumseal.rules.delivery import MAX_COMMAND_TIME, REASONS, Delivery, find_obstacle, is_latest
+from quorumseal.rules.delivery import (
+    MAX_COMMAND_TIME,
+    REASONS,
+    Delivery,
+    find_latest_valid,
+    find_obstacle,
+    is_latest,
+)
 from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.screen import Screen
@@ -53,6 +60,7 @@ class DeliveryAttempt:
     def __init__(self, agent: Agent, delivery: Delivery, screen: Screen) -> None:
         self._agent, self._target, self._screen = agent, delivery.target, screen
         self._commands = agent.settings.publish[self._target.name]
+        agent.refresh()  # A newly opened agent sees no entries until it has loaded its replica.
         self._ceremony = load_ceremony(agent.history, delivery.request)
         self._request = self._ceremony.request
         self._work = agent.home.directory / "publish" / self._target.name / "work"
@@ -91,6 +99,8 @@ class DeliveryAttempt:
         """Run the target's ``withdraw`` command, which receives no files."""
         exit_code, detail = None, "The target has no withdraw command, so remove the release by hand."
         if self._commands.withdraw:
+            fallback = find_latest_valid(self._target, self._agent.state, self._agent.history, at=now())
+            self._variables["FALLBACK"] = fallback or ""
             try:
                 with self._work_directory():
                     with suppress(
@@ -152,12 +162,8 @@ class DeliveryAttempt:
 
     def _run(self, command: Sequence[str]) -> tuple[int | None, str]:
         """Run a command, and return its exit code and, unless it succeeded, a description of the failure."""
-        names = (
-            *self._variables,
-            "BUNDLE",
-            "STATUS",
-            "LATEST",
-        )  # These three are removed if they have no value.
+        # A variable without a value is removed, so that the command cannot inherit it.
+        names = (*self._variables, "BUNDLE", "STATUS", "LATEST", "FALLBACK")
         variables = {f"QUORUMSEAL_{name}": self._variables.get(name, "") for name in names}
         append_output(self._output, f"\n=== {now().isoformat()} {self._ceremony.release}\n".encode())
         # Tools read settings and modules from their working directory, so it must not contain the release.

@@ -29,7 +29,6 @@ from signer_agent.publisher.delivery_attempt import DeliveryAttempt
 from signer_agent.replica.errors import explain
 from signer_agent.signing.statements import now
 
-_WITHDRAWALS: Final = (DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN)
 _OUTAGE_PAUSE_SECONDS: Final = 5.0
 
 
@@ -108,13 +107,13 @@ class _Worker:
                 if delivery.request != request or _is_finished(delivery, can_withdraw=can_withdraw):
                     del self._unfinished[request]
                     continue
-                if delivery.state in _WITHDRAWALS:
+                if delivery.is_revoked:
                     being_withdrawn.add(ceremony.release)
                 # No attempt is running, so a delivery that the log shows as running was interrupted.
                 due_at = delivery.at if delivery.state is DeliveryState.DELIVERING else delivery.due
                 if due_at is not None and due_at <= at and paused_until <= time.monotonic():
                     due.append((delivery, ceremony.release))
-        withdrawals = [delivery for delivery, _ in due if delivery.state in _WITHDRAWALS]
+        withdrawals = [delivery for delivery, _ in due if delivery.is_revoked]
         # A withdraw command knows only the version, so it would also remove files that replace revoked ones.
         others = [delivery for delivery, release in due if release not in being_withdrawn]
         return next(iter(withdrawals + others), None)
@@ -146,7 +145,7 @@ class _Worker:
         try:
             with self._open_agent() as agent:
                 attempt = DeliveryAttempt(agent, delivery, self._screen)
-                if delivery.state in _WITHDRAWALS:
+                if delivery.is_revoked:
                     attempt.withdraw()
                 elif delivery.state is DeliveryState.DELIVERING:
                     attempt.finish(DeliveryOutcome.FAILED, "The last attempt was interrupted.")
@@ -162,7 +161,7 @@ class _Worker:
 
 def _is_finished(delivery: Delivery, *, can_withdraw: bool) -> bool:
     """Return whether only a new policy or revocation could give the publisher more work for a delivery."""
-    if delivery.state is DeliveryState.NOT_WITHDRAWN:
-        return delivery.due is None or not can_withdraw
+    if delivery.is_revoked:
+        return delivery.due is None or not (can_withdraw or delivery.state is DeliveryState.WITHDRAWING)
     is_done = delivery.state in (DeliveryState.DELIVERED, DeliveryState.WITHDRAWN)
-    return is_done or delivery.reason in (DeliveryReason.REVOKED, DeliveryReason.TOO_OLD)
+    return is_done or delivery.reason is DeliveryReason.TOO_OLD

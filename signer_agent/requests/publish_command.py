@@ -67,6 +67,9 @@ def run(options: Options) -> int:
             reason = f"{release} cannot be delivered, because {next(causes, 'the release was revoked')}"
             command = context.command(f"show {release.argument}")
             next_step = "Nothing was signed. To see the release's status, run:"
+            if any(delivery.reason is DeliveryReason.NEW_TARGET for delivery in deliveries):
+                command = context.command(f"request {release.argument}")
+                next_step = "Nothing was signed. To have it approved for every target, run:"
             raise UserFacingError(
                 "delivery.not_possible", reason, next_step, cause="stopped", command=command
             )
@@ -86,10 +89,7 @@ def run(options: Options) -> int:
 def _can_proceed(delivery: Delivery) -> bool:
     """Return whether a go-ahead would let the publisher deliver to a target, or keep it able to."""
     waiting = DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED, DeliveryState.REFUSED
-    return (
-        delivery.state in (*waiting, DeliveryState.NEEDS_PUBLISH)
-        or delivery.reason is DeliveryReason.NEW_TARGET
-    )
+    return delivery.state in (*waiting, DeliveryState.NEEDS_PUBLISH)
 
 
 def _confirm(

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, is_latest
+from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, find_latest_valid, is_latest
 from quorumseal.statements.notes import GoAhead
 from quorumseal.statements.policy_settings import Target
 from tests.harness.agents import branch_of
@@ -212,13 +212,45 @@ def test_delivery_waits_for_publish_after_a_key_rotation() -> None:
     assert status(org, request) == "pending due"
 
 
-def test_a_new_target_gets_an_earlier_release_only_after_publish() -> None:
-    org = InMemoryOrg(signers=SIGNERS)
+@pytest.mark.parametrize(
+    "earlier",
+    [SITE, replace(INDEX, publisher=None), replace(INDEX, files=("*",)), replace(INDEX, location="pypi:old")],
+    ids=["missing", "without a publisher", "with other files", "at another location"],
+)
+def test_a_target_that_the_approvers_did_not_see_needs_a_new_request(earlier: Target) -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(earlier))
     request = org.release()
     org.change(notes=notes_with(INDEX))
+    assert publish(org, request) == OK
     assert status(org, request) == "skipped new-target"
-    publish(org, request)
-    assert status(org, request) == "pending due"
+    again = org.release()
+    assert status(org, request) == status(org, again) == "pending due"
+    assert attempt(org, org.submit_request) == "request.already_approved"
+
+
+def test_a_new_request_for_a_new_target_repeats_no_delivery() -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX))
+    report(org, org.release(), "started delivered")
+    org.change(notes=notes_with(INDEX, SITE))
+    found = deliveries_of(org.ceremony_state_of(org.release()), org.state, org.store, at=org.now)
+    assert [own.state for own in found] == ["delivered", "pending"]
+
+
+@pytest.mark.parametrize("added", [replace(SITE, files=("*.whl",)), replace(SITE, publisher=None)])
+def test_a_target_that_the_files_cannot_reach_allows_no_new_request(added: Target) -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX))
+    org.release()
+    org.change(notes=notes_with(INDEX, added))
+    assert attempt(org, org.submit_request) == "request.already_approved"
+
+
+def test_a_later_policy_and_a_go_ahead_do_not_publish_an_emergency_that_was_to_stay_unpublished() -> None:
+    org = publishing_org()
+    emergency = org.release(action="break-glass")
+    org.change(notes=notes_with(replace(INDEX, break_glass=True)))
+    assert publish(org, emergency) == OK
+    assert status(org, emergency) == "skipped new-target"
+    assert status(org, org.release()) == "pending due"
 
 
 def test_nothing_is_delivered_under_an_expired_policy_or_in_a_demo() -> None:
@@ -285,20 +317,63 @@ def test_a_refused_release_is_tried_again_only_after_publish() -> None:
 @pytest.mark.parametrize(
     ("outcomes", "expected"),
     [
-        ("failed", "skipped revoked"),
-        ("started refused", "skipped revoked"),
+        ("failed", "skipped revoked due"),
+        ("started refused", "skipped revoked due"),
         ("started", "withdrawing due"),
         ("started failed started refused", "withdrawing due"),
         ("started started refused", "withdrawing due"),
         ("started delivered", "withdrawing due"),
     ],
 )
-def test_a_revoked_release_is_withdrawn_if_any_attempt_was_not_refused(outcomes: str, expected: str) -> None:
+def test_a_withdrawal_is_always_due_but_is_awaited_only_after_a_possible_upload(
+    outcomes: str, expected: str
+) -> None:
     org = publishing_org()
     request = org.release()
     report(org, request, outcomes)
     org.release(action="revoke")
     assert status(org, request) == expected
+
+
+def test_a_revoked_release_without_receipts_is_withdrawn_only_from_the_targets_of_its_policy() -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX))
+    request = org.release()
+    org.change(notes=notes_with(INDEX, SITE))
+    org.release(action="revoke")
+    found = deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)
+    assert [(own.is_revoked, own.due) for own in found] == [(True, org.now), (True, None)]
+    fixed = release_again(org, artifacts=(subject(content=b"fixed"),))
+    report(org, fixed, "started refused")
+    assert status(org, request) == "skipped revoked due"
+    report(org, fixed, "started")
+    assert status(org, request) == "skipped revoked"
+
+
+@pytest.mark.parametrize("forged", ["withdrawn", "not-withdrawn not-withdrawn not-withdrawn"])
+def test_receipts_from_before_a_revocation_do_not_cancel_its_withdrawal(forged: str) -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release(action="hold")
+    report(org, request, forged)
+    org.release(action="revoke")
+    assert status(org, request) == "withdrawing due"
+
+
+@pytest.mark.parametrize("forged", ["withdrawn", "not-withdrawn not-withdrawn not-withdrawn"])
+def test_receipts_by_a_revoked_key_do_not_cancel_a_withdrawal(forged: str) -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release(action="revoke")
+    report(org, request, forged)
+    others = tuple(listed for listed in SIGNERS if listed.name != "pub")
+    notes = notes_with(replace(INDEX, publisher="deployer"))
+    org.change(signers=others, notes=notes, revoked_keys=revoked_keys("pub"))
+    assert status(org, request) == "withdrawing due"
+    report(org, request, "withdrawn", "deployer")
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    assert status(org, request) == "withdrawn"
 
 
 @pytest.mark.parametrize("result", ["withdrawn", "not-withdrawn"])
@@ -408,6 +483,17 @@ def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_nume
     assert latest(request)
 
 
+def test_the_fallback_for_latest_is_the_highest_version_that_is_delivered_and_valid() -> None:
+    org = publishing_org()
+    assert find_latest_valid(INDEX, org.state, org.store, at=org.now) is None
+    for version in "10.0", "9.0", "11.0", "12.0", "14.0rc1":
+        report(org, org.release(version), "started delivered")
+    org.release("13.0")
+    org.release("12.0", "revoke")
+    org.release("11.0", "hold")
+    assert find_latest_valid(INDEX, org.state, org.store, at=org.now) == "10.0"
+
+
 def test_a_stolen_key_pauses_delivery_only_until_it_is_blocked() -> None:
     org = publishing_org()
     request = org.release()
@@ -423,7 +509,7 @@ def test_a_hidden_revocation_allows_delivery_for_two_hours_after_the_last_signat
     request = org.release()
     shown = branch_of(org)
     org.release(action="revoke")
-    assert (status(org, request), status(shown, request)) == ("skipped revoked", "pending due")
+    assert (status(org, request), status(shown, request)) == ("skipped revoked due", "pending due")
     shown.wait(2 * HOUR + SECOND)
     shown.cosign_checkpoint()
     assert status(shown, request) == WINDOW_CLOSED

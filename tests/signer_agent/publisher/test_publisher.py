@@ -246,13 +246,22 @@ def test_a_target_without_a_withdraw_command_reports_that_once(site: PublisherHa
 
 
 @pytest.mark.usefixtures("no_retry_delay")
-def test_a_refused_release_is_neither_retried_nor_withdrawn(site: PublisherHarness) -> None:
-    site.configure("exit 65")
+def test_a_refused_release_is_not_retried_and_needs_no_withdrawal_by_hand(site: PublisherHarness) -> None:
+    site.configure("exit 65", withdraw="")
     request = site.release()
     site.work()
     site.release(action="revoke")
     assert site.work() == []
     assert site.outcomes(request) == "started refused"
+
+
+def test_a_revoked_release_is_withdrawn_even_if_no_receipt_shows_an_upload(site: PublisherHarness) -> None:
+    """An intruder on the publisher can upload without a receipt."""
+    request = site.release()
+    site.release(action="revoke")
+    release_again(site.org, artifacts=site.stored(b"fixed"))
+    assert site.work() == ["withdraw 1.0", "deliver 1.0 fixed as latest"]
+    assert site.outcomes(request) == "withdrawn"
 
 
 @pytest.mark.usefixtures("no_retry_delay")
@@ -320,8 +329,6 @@ def test_wrong_or_missing_bytes_in_storage_reach_no_command(
     assert site.work() == []
     assert site.outcomes(request) == "failed"
     assert 'An approver can upload it with "quorumseal publish widget@1.0 FILE".' in site.text
-    site.release(action="revoke")
-    assert site.work() == []
 
 
 def test_a_full_disk_fails_the_attempt_but_does_not_prevent_a_withdrawal(
