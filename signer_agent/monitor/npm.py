@@ -1,33 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads an npm package, and compares the registry's metadata with an approved tarball.
 
-The uploader writes the metadata separately from the tarball, and npm acts on the metadata. Approved bytes
-with an extra dependency or install script in the metadata would therefore run unapproved code. This attack is
-known as manifest confusion.
+``quorumseal.interop.npm_metadata`` defines the fields, which are fingerprinted as the registry serves them.
+A version may have been uploaded by ``npm publish``, so a field may also have a form that npm derives from
+the approved package.json.
 """
 
-import hashlib
 import io
 import json
 import posixpath
 import re
 import tarfile
-from base64 import b64encode
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any, Final
-from urllib.parse import urljoin, urlsplit
 
-from quorumseal.artifacts.downloads import is_allowed
 from quorumseal.frozen import replace
+from quorumseal.interop.npm_metadata import expected_metadata, integrity_of, served_metadata
 from signer_agent.monitor.items import CannotTellError, Item, fingerprint_of
 
 REMOVED: Final = fingerprint_of("removed")
 """The fingerprint of a version that was published and removed, of which only the name is known."""
 _SHA512: Final = re.compile(r"\Asha512-\S{88}\Z")
-_INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
-_PROGRAM_DIRECTORY: Final = re.compile(r"^(\./)?node_modules/\.bin/(?=\w)")
+_PROGRAM_DIRECTORY: Final = re.compile(r"^(\./)?node_modules/\.bin/")
 _GITHUB_REPOSITORY: Final = re.compile(
-    r"^(?:github:|(?:git\+)?(?:https://|ssh://git@)github\.com/|git@github\.com:)?"
+    r"^(?:github:|(?:git\+)?(?:(https://)|ssh://git@)github\.com/|git@github\.com:)?"
     r"(\w[\w-]*/[\w.-]+?)(?<!\.tgz)(?<!\.tar)(?<!\.gz)(?:\.git)?(?=#|\Z)"
 )
 """The spellings of a dependency on a GitHub repository, which ``npm publish`` rewrites."""
@@ -59,9 +55,7 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
 
 def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
     try:
-        dist = manifest["dist"]
-        host = "registry" if _is_registry_tarball(dist["tarball"], registry_url) else dist["tarball"]
-        metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity"), "download host": host}
+        dist, metadata = manifest["dist"], served_metadata(manifest, registry_url)
         hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
         source = None if dist.get("integrity") else [dist.get("shasum"), dist["tarball"]]
         return Item(
@@ -78,55 +72,50 @@ def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
         return Item(name=version, fingerprint=fingerprint_of(manifest), version=version, problem=problem)
 
 
-def _is_registry_tarball(url: str, registry_url: str) -> bool:
-    """Return whether a URL belongs to the registry. npm ignores the digest of a URL that looks like Git.
-
-    GitLab serves Git repositories and tarballs from one host, and only the tarballs have "/-/" in their path.
-    """
-    prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
-    return is_allowed(url, [prefix])
+def _rewrite_repository(found: re.Match[str]) -> str:
+    if found[1] or "git@" in found[0]:
+        return f"git+{found[1] or 'ssh://git@'}github.com/{found[2]}.git"
+    return f"github:{found[2]}"
 
 
-def _what_installers_use(manifest: Any) -> dict[str, Any]:
-    """Return the fields that decide which code is installed and run, normalized as ``npm publish`` does."""
+def _published_forms(manifest: Any, files: Collection[str]) -> Iterator[dict[str, Any]]:
+    """Yield an approved package.json, and then its fields as versions of ``npm publish`` rewrite them."""
 
     def table(name: str) -> Any:
         return manifest.get(name) or {}
 
+    def rewritten(name: str) -> dict[str, str]:
+        return {key: _GITHUB_REPOSITORY.sub(_rewrite_repository, own) for key, own in table(name).items()}
+
     programs = {manifest["name"]: table("bin")} if isinstance(table("bin"), str) else table("bin")
-    scripts = {name: table("scripts")[name] for name in _INSTALL_SCRIPTS if name in table("scripts")}
+    if not programs and (directory := table("directories").get("bin")):
+        prefix = posixpath.normpath(directory) + "/"
+        programs = {path: path for path in files if path.startswith(prefix) and "/." not in path}
+    programs = {posixpath.basename(name): path for name, path in programs.items()}
     bundled = table("bundleDependencies") or table("bundledDependencies")
-    # npm adds a bundled package to the dependencies if it is missing there.
-    dependencies = dict.fromkeys(() if bundled is True else bundled, "*")
-    dependencies |= {**table("dependencies"), **table("optionalDependencies")}
-    return {
-        "name": manifest["name"],
+    bundled = [*(table("dependencies") if bundled is True else bundled)]
+    dependencies = dict.fromkeys(bundled, "*") | rewritten("dependencies")
+    scripts = {name: _PROGRAM_DIRECTORY.sub("", script) for name, script in table("scripts").items()}
+    added = {"start": "node server.js"} if "server.js" in files else {}
+    if "preinstall" not in scripts and any(re.fullmatch(r"[^/]*\.gyp", path) for path in files):
+        added["install"] = "node-gyp rebuild"
+    yield manifest
+    yield manifest | {
         "version": manifest["version"].removeprefix("v").partition("+")[0],
-        "dependencies": {
-            name: _GITHUB_REPOSITORY.sub(r"github:\1", own) for name, own in dependencies.items()
-        },
-        "peer dependencies": table("peerDependencies"),
-        "optional peers": sorted(
-            name for name, meta in table("peerDependenciesMeta").items() if meta.get("optional")
-        ),
-        "bundled dependencies": sorted(table("dependencies") if bundled is True else bundled),
-        "bin": {posixpath.basename(name): posixpath.normpath(path) for name, path in programs.items()},
-        # npm adds this script to a package with a binding.gyp file. It does nothing without that file.
-        "install scripts": {
-            name: _PROGRAM_DIRECTORY.sub("", script)
-            for name, script in scripts.items()
-            if script != "node-gyp rebuild"
-        },
+        "bin": {name: posixpath.normpath(path) for name, path in programs.items()},
+        "scripts": added | scripts,
+        "dependencies": dependencies,
+        "devDependencies": rewritten("devDependencies"),
+        "bundleDependencies": bundled,
+        "bundledDependencies": None,
     }
-
-
-def _integrity_of(tarball: bytes) -> str:
-    return f"sha512-{b64encode(hashlib.sha512(tarball).digest()).decode()}"
+    # Older versions of npm left the paths of programs alone, and repeated the optional dependencies.
+    yield manifest | {"bin": programs, "dependencies": dependencies | rewritten("optionalDependencies")}
 
 
 def is_other_tarball(item: Item, data: bytes) -> bool:
     """Return whether npm would reject a download, because the metadata has another SHA-512 digest."""
-    return json.loads(item.metadata)["sha512"] not in ("", _integrity_of(data))
+    return json.loads(item.metadata)["sha512"] not in ("", integrity_of(data))
 
 
 def find_difference(item: Item, tarball: bytes) -> str:
@@ -135,14 +124,11 @@ def find_difference(item: Item, tarball: bytes) -> str:
         with tarfile.open(fileobj=io.BytesIO(tarball)) as archive:
             files = {member.name.partition("/")[2]: member for member in archive if member.isfile()}
             manifest = json.load(archive.extractfile(files["package.json"]) or io.BytesIO())
-        if not manifest.get("bin") and (directory := (manifest.get("directories") or {}).get("bin")):
-            prefix = posixpath.normpath(directory) + "/"
-            manifest["bin"] = {path: path for path in files if path.startswith(prefix) and "/." not in path}
-        expected = _what_installers_use(manifest)
+        forms = [expected_metadata(form, tarball) for form in _published_forms(manifest, files)]
     except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
         return "its package.json cannot be read"
-    # npm accepts any one of several digests, so a second digest would allow a second tarball.
-    expected |= {"digest": _integrity_of(tarball), "download host": "registry"}
     served = json.loads(item.metadata)
-    fields = ", ".join(name for name in expected if fingerprint_of(expected[name]) != served[name])
+    fields = ", ".join(
+        name for name in forms[0] if all(fingerprint_of(own[name]) != served[name] for own in forms)
+    )
     return f"the registry's metadata differs from the tarball in: {fields}" if fields else ""

@@ -162,9 +162,15 @@ def _check_tag(
         ):
             replaceable |= {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
     existing = repository.find_manifest(tag)
-    if tag == "latest" or tag.startswith("sha256-") or (existing and existing.digest not in replaceable):
-        reason = f"The tag {repository}:{tag} is reserved, or already names another image"
+    if tag == "latest" or tag.startswith("sha256-"):
+        reason = f"The tag {repository}:{tag} is reserved"
         raise ImageError("image.tag_taken", reason, "Release the image under another version.")
+    if existing and existing.digest not in replaceable:
+        reason = f"The tag {repository}:{tag} already names {existing.digest}, and not {image.digest}"
+        next_step = (
+            "Find out who pushed it. Then decide whether to delete the tag, or to use another version."
+        )
+        raise ImageError("image.tag_taken", reason, next_step)
 
 
 def _open_signatures(release: VerifiedRelease, organization: str, image: RequestedImage) -> list[FieldReader]:

@@ -26,6 +26,13 @@ refuse() { # MESSAGE...: Reports that a retry cannot help. Call this only before
     exit 65
 }
 
+refuse_existing() { # WHAT DIFFERENCES: Refuses a version that the target already has with other content.
+    refuse "$1, and it differs from the approved release:
+$2
+Find out who put it there, and treat the target's credentials as stolen until you know. Then decide whether to
+remove it and run \"quorumseal publish $QUORUMSEAL_PRODUCT@$QUORUMSEAL_VERSION\", or to release a new version."
+}
+
 check_distinct_names() { # FILE...: Refuses files from different directories that have the same base name.
     local twice
     twice=$(printf '%s\n' "${@##*/}" | LC_ALL=C sort | LC_ALL=C uniq -d)

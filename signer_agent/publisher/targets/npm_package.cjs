@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Usage: node npm_package.cjs NPM NAME VERSION TARBALL [TAG [stage]]
+// Usage: node npm_package.cjs NPM NAME VERSION ACTION ARGUMENT...
 //
-// Without a tag, this prints the reason why a tarball must not be published, or nothing. With a tag, it
-// uploads the tarball, using the libraries and the configuration of the installed npm.
+// The functions in ACTIONS use the libraries and the configuration of the installed npm.
 //
 // The tarball is never unpacked. `npm publish` unpacks it and follows the paths inside it, so a file .git/HEAD
 // could make npm publish ~/.npmrc, and directories.bin could make any local file executable. npm also takes
@@ -10,7 +9,7 @@
 // and the options depend only on the operator.
 const fs = require("node:fs")
 const path = require("node:path").posix
-const [npm, name, version, tarball, tag, stage] = process.argv.slice(2)
+const [npm, name, version, action, ...words] = process.argv.slice(2)
 const load = require("node:module").createRequire(fs.realpathSync(npm))
 
 // These steps of npm's preparation do not use the file system.
@@ -20,7 +19,7 @@ const UNSAFE_PART = /^(|\.|\.\.|\.git)$|[:\\]/i
 const README = /^readme(\.md|\.markdown)?$/i
 
 // A relay's workflow does unpack the tarball, so this refuses whatever npm could then follow or read otherwise.
-function readFiles() {
+function readFiles(tarball) {
   const files = new Map()
   const onentry = entry => {
     const parts = entry.path.replace(/\/$/, "").split("/")
@@ -37,8 +36,8 @@ function readFiles() {
   return files
 }
 
-async function readManifest() {
-  const files = readFiles()
+async function readManifest(tarball) {
+  const files = readFiles(tarball)
   const names = [...files.keys()]
   const text = file => Buffer.concat(files.get(file) ?? []).toString()
   const json = new (load("@npmcli/package-json"))().fromJSON(text("package.json"))
@@ -64,17 +63,54 @@ function findProblem(manifest, options) {
   return ""
 }
 
+const registry = load("npm-registry-fetch")
+const spec = load("npm-package-arg")(name)
+const fetchPackage = options => registry.json(spec.escapedName, { ...options, spec, preferOnline: true })
+
+const ACTIONS = {
+  // Returns the reason why a tarball must not be published, or nothing.
+  check(options, tarball) {
+    const explain = error => `npm cannot read the package: ${JSON.stringify(error.message)}.`
+    return readManifest(tarball).then(manifest => findProblem(manifest, options), explain)
+  },
+
+  // Publishes or stages a tarball, and returns the ID of the staged version.
+  async upload(options, tarball, defaultTag, stage) {
+    const settings = { ...options, defaultTag, stage: Boolean(stage) }
+    const answer = await load("libnpmpublish").publish(await readManifest(tarball), fs.readFileSync(tarball), settings)
+    return answer.stageId ?? ""
+  },
+
+  // Returns the registry's URL, the manifest that an upload sends, and the manifest that the registry serves.
+  async describe(options, tarball) {
+    const served = (await fetchPackage(options)).versions[version]
+    return JSON.stringify([registry.pickRegistry(spec, options), await readManifest(tarball), served])
+  },
+
+  // Removes the version's dist-tags, and moves "latest" to the fallback version. Returns the tags that remain.
+  async untag(options, fallback) {
+    const findTags = async () => {
+      const tags = (await fetchPackage(options))["dist-tags"]
+      return Object.keys(tags).filter(tag => tags[tag] === version)
+    }
+    const move = { method: "PUT", body: JSON.stringify(fallback), headers: { "content-type": "application/json" } }
+    for (const tag of await findTags()) {
+      if (tag === "latest" && !fallback) continue // A registry does not allow this tag to be removed.
+      const route = `/-/package/${spec.escapedName}/dist-tags/${encodeURIComponent(tag)}`
+      const change = tag === "latest" ? move : { method: "DELETE" }
+      // An attacker must not protect "latest" with another tag that cannot be removed.
+      await registry(route, { ...options, spec, ignoreBody: true, ...change }).catch(error => console.error(error.message))
+    }
+    return (await findTags()).map(tag => JSON.stringify(tag)).join(", ")
+  },
+}
+
 async function main() {
   const npmPath = path.resolve(fs.realpathSync(npm), "../..")
   const argv = ["node", "npm", "--workspaces=false", "--provenance=false"]
   const config = new (load("@npmcli/config"))({ ...load("@npmcli/config/lib/definitions"), npmPath, argv })
   await config.load()
-  if (tag) {
-    const options = { ...config.flat, defaultTag: tag, stage: Boolean(stage) }
-    return load("libnpmpublish").publish(await readManifest(), fs.readFileSync(tarball), options)
-  }
-  const explain = error => `npm cannot read the package: ${JSON.stringify(error.message)}.`
-  console.log(await readManifest().then(manifest => findProblem(manifest, config.flat), explain))
+  console.log(await ACTIONS[action](config.flat, ...words))
 }
 
 // The whole error object is not printed, because it can contain the request's headers.

@@ -38,8 +38,8 @@ fi
 check_distinct_names "$@" "$bundle"
 if [ -e "$release" ] || [ -L "$release" ]; then
     ln -s -t "$scratch" -- "$@"
-    diff -q --exclude="$bundle" "$scratch" "$release" >&2 ||
-        refuse "$release already exists with other files. Find out who wrote it."
+    differences=$(diff -q --exclude="$bundle" "$scratch" "$release" 2>&1) ||
+        refuse_existing "$release already exists" "${differences//"$scratch"/(approved)}"
     # The files are the approved ones, but their bundle may be missing or belong to an earlier request.
     install -m 644 "$QUORUMSEAL_BUNDLE" "$draft"
     sync "$draft"

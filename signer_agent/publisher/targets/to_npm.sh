@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Publishes or stages a tarball with npm, which takes the registry and the token from ~/.npmrc.
 #
-# A version counts as delivered only when downloading it gives the approved bytes. Withdrawal deprecates the
-# version, because registries restrict unpublishing.
+# A version counts as delivered only when the registry serves the approved bytes with the metadata that this
+# script would upload. Withdrawal deprecates the version, because registries restrict unpublishing, and takes
+# its dist-tags away, because installers follow a tag even to a deprecated version.
 # shellcheck source-path=SCRIPTDIR
 . "${0%/*}/common.sh"
 
@@ -39,7 +40,7 @@ npm() { "$npm" --workspaces=false "$@"; }
 mkdir "$scratch/found"
 echo '{}' >"$scratch/package.json"
 script=$(realpath "${0%/*}/npm_package.cjs")
-npm_package() { (cd "$scratch" && node "$script" "$npm" "$package" "$version" "$tarball" "$@"); }
+npm_package() { (cd "$scratch" && node "$script" "$npm" "$package" "$version" "$@"); }
 
 fetch_published() { # Downloads the published version to $scratch/found. It returns 1 if there is none.
     if npm pack --json --prefer-online "$package@$version" >../answer 2>../errors; then return; fi
@@ -55,19 +56,17 @@ find_staged() { # Prints the ID under which this version is staged, if it is.
         fail "npm could not list the staged versions. Check that npm and the registry support staging."
 }
 
-fetch_staged() { # Downloads the staged version to $scratch/found. It returns 1 if there is none.
-    id=$(find_staged) || exit
-    [ -n "$id" ] || return 1
-    npm stage download "$id" >/dev/null || fail "npm could not download the staged version. A retry is safe."
+compare() { # Prints how the published version, which is in $scratch/found, differs from the approved one.
+    cmp -s ./*.tgz "$tarball" || echo "  The tarball has other bytes."
+    npm_package describe "$tarball" | "$QUORUMSEAL_PYTHON" -P -m signer_agent.publisher.npm_comparison "$tarball" ||
+        fail "The metadata of $package@$version could not be compared. A retry is safe."
 }
-
-fetch() { fetch_published || { [ -n "$stage" ] && fetch_staged; }; }
 
 if [ "$action" != withdraw ]; then
     [ $# = 2 ] || refuse "npm takes exactly one tarball. Narrow the target's files in the policy."
     tarball=$scratch/package.tgz
     cp -- "$2" "$tarball"
-    problem=$(npm_package)
+    problem=$(npm_package check "$tarball")
     [ -z "$problem" ] || refuse "$problem"
     [ "$action" != check ] || exit 0
 fi
@@ -89,25 +88,44 @@ if [ "$action" = withdraw ]; then
         echo "The registry does not have $package@$version."
         exit
     fi
-    is_deprecated || { sleep 10 && is_deprecated; } ||
-        fail "The registry does not show $package@$version as deprecated yet. A retry is safe."
-    echo "Deprecated $package@$version."
-    exit
+    for seconds in 0 10; do
+        sleep "$seconds"
+        tags=$(npm_package untag "${QUORUMSEAL_FALLBACK:-}") || fail "npm could not read the dist-tags. A retry is safe."
+        [[ $tags != *'"latest"'* || -n ${QUORUMSEAL_FALLBACK:-} ]] ||
+            fail "The dist-tag latest still installs $package@$version, and the log has no other valid version" \
+                "for it. Release a fix, or choose a version with: npm dist-tag add $package@VERSION latest"
+        if [ -z "$tags" ] && is_deprecated; then
+            echo "Deprecated $package@$version. No dist-tag points to it."
+            exit
+        fi
+    done
+    [ -z "$tags" ] || fail "These dist-tags still install $package@$version: $tags. A retry is safe."
+    fail "The registry does not show $package@$version as deprecated yet. A retry is safe."
 fi
 
-if fetch; then
-    cmp -s ./*.tgz "$tarball" ||
-        refuse "The registry has $package@$version with other bytes. Find out who uploaded it."
+# An attacker can make one attempt fail by uploading during it, so a retry trusts an existing version no more
+# than the first attempt does.
+if fetch_published; then
+    differences=$(compare)
+    [ -z "$differences" ] || refuse_existing "The registry already has $package@$version" "$differences"
+elif [ -n "$stage" ]; then
+    # A registry does not show the metadata of a staged version, so only this attempt's own upload is trusted.
+    id=$(find_staged)
+    [ -z "$id" ] || refuse "$package@$version is already staged, and its metadata cannot be checked. A maintainer" \
+        "must run \"npm stage reject $id\", and an approver then runs \"quorumseal publish" \
+        "$QUORUMSEAL_PRODUCT@$version\"."
+    id=$(npm_package upload "$tarball" "$(npm_tag)" stage) || fail "npm could not stage $package@$version."
+    npm stage download "$id" >/dev/null && cmp -s ./*.tgz "$tarball" ||
+        fail "The registry does not serve the staged $package@$version as it was uploaded."
+    echo "Staged $package@$version. To publish it, a maintainer must run: npm stage approve $id"
+    exit
 else
-    npm_package "$(npm_tag)" "$stage" || fail "npm could not upload $package@$version. A retry is safe."
+    npm_package upload "$tarball" "$(npm_tag)" >/dev/null || fail "npm could not upload $package@$version. A retry is safe."
     for seconds in 0 1 2 5 10 30 60 60 120; do # The registry's cache can hide a new version for a while.
         sleep "$seconds"
-        if fetch; then break; fi
+        if fetch_published; then break; fi
     done
-    cmp -s ./*.tgz "$tarball" || fail "The registry does not serve $package@$version as it was uploaded."
+    differences=$(compare)
+    [ -z "$differences" ] || fail "The registry does not serve $package@$version as it was uploaded:"$'\n'"$differences"
 fi
-if [ -n "${id:-}" ]; then
-    echo "Staged $package@$version. To publish it, a maintainer must run: npm stage approve $id"
-else
-    echo "The registry serves $package@$version with the approved bytes."
-fi
+echo "The registry serves $package@$version with the approved bytes and metadata."

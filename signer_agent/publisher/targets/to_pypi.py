@@ -95,13 +95,19 @@ def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[st
 
 def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> None:
     """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
-    missing, served = list[PackageFile](), set[str]()
+    missing, served, differing = list[PackageFile](), set[str](), ""
     for package in packages:
         served = _fetch_served_hashes(repository, page, package.basefilename)
-        if served - {package.sha2_digest}:
-            _refuse(f"The index has {package.basefilename} with other bytes. Find out who uploaded it.")
+        if other := served - {package.sha2_digest}:
+            differing += f"  {package.basefilename} has other bytes, with the SHA-256 {min(other)}.\n"
         if not served:
             missing.append(package)
+    if differing:
+        _refuse(
+            f"The index already has this version, and it differs from the approved release:\n{differing}"
+            "Find out who put it there, and treat the token as stolen until you know. Then decide whether\n"
+            "to yank it. An index does not accept a file name twice, so release a new version."
+        )
     # Wheels go first, because installers would build from source while the index has only the sdist.
     for package in sorted(missing, key=lambda package: package.filetype):
         repository.upload(package).raise_for_status()

@@ -48,7 +48,8 @@ existing=$(git ls-remote -- "$repository" "refs/tags/$tag") ||
 if [ -n "$existing" ]; then
     git fetch --quiet --depth 1 -- "$repository" "refs/tags/$tag"
     [ "$(git rev-parse --quiet --verify FETCH_HEAD:dist)" = "$dist" ] ||
-        refuse "The relay repository has the tag $tag with other files. Find out who pushed it."
+        refuse_existing "The relay repository already has the tag $tag" \
+            "$(git diff-tree --name-status "$dist" FETCH_HEAD:dist 2>&1)"
 else
     git fetch --quiet --depth 1 --no-tags -- "$repository" HEAD ||
         fail "Git could not fetch the relay repository's default branch. Commit the workflow there first."

@@ -90,6 +90,4 @@ def test_what_npm_publish_rewrites_is_accepted_but_similar_changes_are_not(tmp_p
         assert difference("dependencies", a=source).endswith("in: dependencies")
     assert difference("dependencies", d="mallory/d").endswith("in: dependencies")
     assert difference("dependencies", e="*").endswith("in: dependencies")
-    assert difference("scripts", postinstall="./node_modules/.bin/../build all").endswith(
-        "in: install scripts"
-    )
+    assert difference("scripts", postinstall="./node_modules/.bin/../build all").endswith("in: scripts")

@@ -12,9 +12,9 @@ from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
-from hashlib import sha1
+from hashlib import sha1, sha512
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
@@ -156,10 +156,40 @@ class NpmRegistry:
     def call(self, path: str, body: object = None) -> bytes:
         """Send a GET request, or a PUT request if there is a body."""
         data, method = (json.dumps(body).encode(), "PUT") if body else (None, "GET")
-        headers = {"Content-Type": "application/json"}
+        login = {"Authorization": f"Bearer {self.token}"} if self.token != PASSWORD else {}
+        headers = {"Content-Type": "application/json"} | login
         request = Request(f"{self.url}/{path}", data, headers, method=method)  # noqa: S310
         with build_opener(ProxyHandler({})).open(request) as response:
             return bytes(response.read())
+
+    def upload(self, manifest: Mapping[str, Any], tarball: bytes, **dist: str) -> None:
+        """Publish a tarball with any metadata, as everybody who has the token can."""
+        name, version = manifest["name"], manifest["version"]
+        file = f"{name}-{version}.tgz"
+        dist = {
+            "integrity": f"sha512-{b64encode(sha512(tarball).digest()).decode()}",
+            "shasum": sha1(tarball).hexdigest(),  # noqa: S324 - npm's format
+            "tarball": f"{self.url}/{name}/-/{file}",
+        } | dist
+        body = {
+            "name": name,
+            "dist-tags": {"latest": version},
+            "versions": {version: {**manifest, "dist": dist}},
+        }
+        self.call(
+            name,
+            body | {"_attachments": {file: {"data": b64encode(tarball).decode(), "length": len(tarball)}}},
+        )
+
+    def install(self, project: Path, installer: str, package: str) -> str:
+        """Install a package in a new project without a login, and return what Node.js loads from it."""
+        project.mkdir()
+        (project / "package.json").write_text("{}")
+        (project / ".npmrc").write_text(f"registry={self.url}\naudit=false\nupdate-notifier=false\n")
+        (project / ".yarnrc").write_text(f'registry "{self.url}"\ndisable-self-update-check true\n')
+        installed = run_program(project, require(installer), "add", package)
+        assert installed.exit == 0, installed.text
+        return run_program(project, "node", "-p", f"require({package.removesuffix('@latest')!r})").text
 
 
 @contextmanager

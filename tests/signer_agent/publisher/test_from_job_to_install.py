@@ -15,7 +15,6 @@ from tests.harness.oidc_issuer import issuing
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
 from tests.signer_agent.publisher.harness import (
     PASSWORD,
-    NpmRegistry,
     PublisherProcess,
     PythonIndex,
     build_sdist,
@@ -56,17 +55,6 @@ withdraw = ["quorumseal-target", "npm", "--withdraw", "@acme/widget"]
 command = ["quorumseal-target", "directory", "SITE"]
 withdraw = ["quorumseal-target", "directory", "--withdraw", "SITE"]
 """
-
-
-def install_with_npm(project: Path, registry: NpmRegistry) -> str:
-    """Install @acme/widget in a new project without a login, and return the version that Node.js loads."""
-    project.mkdir()
-    (project / "package.json").write_text("{}")
-    installed = run_program(
-        project, "npm", "install", "--no-audit", "--registry", registry.url, "@acme/widget"
-    )
-    assert installed.exit == 0, installed.text
-    return run_program(project, "node", "-p", "require('@acme/widget')").text
 
 
 def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn_on_revocation(
@@ -121,11 +109,13 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
             run_program(consumer, sys.executable, "-c", "import widget; print(widget.VERSION)").text
             == "1.0.0"
         )
-        assert install_with_npm(tmp_path / "before", registry) == "1.0.0"
+        assert registry.install(tmp_path / "before", "npm", "@acme/widget") == "1.0.0"
         for name in (sdist.name, "widget@1.0.0.quorumseal.json"):
             assert run_program(consumer, "curl", "-fsSO", f"{downloads}/widget/1.0.0/{name}").exit == 0
         assert team.verify("1.0.0").exit == 0
 
+        # The log does not have the earlier version, so the publisher could not move this tag by itself.
+        assert run_program(home, "npm", "dist-tag", "add", "@acme/widget@0.9.0", "latest").exit == 0
         team.run("bob", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         team.run("alice", "approve widget@1.0.0 --yes")
         publisher.wait_for(
@@ -135,7 +125,7 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
         )
         assert list((site / "widget").iterdir()) == []
         assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]
-        assert install_with_npm(tmp_path / "after", registry) == "0.9.0"
+        assert registry.install(tmp_path / "after", "npm", "@acme/widget") == "0.9.0"
 
     logs = [*home.glob(".quorumseal/publish/*/output.log"), team.computer(OPERATOR) / "coordinator.log"]
     written = publisher.output + "".join(log.read_text() for log in logs)

@@ -86,7 +86,7 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         assert registry.token not in results[0].text
 
         other = run_target(tmp_path, "npm", "@acme/widget", build_tarball(tmp_path, description="other"))
-        assert (other.exit, "with other bytes" in other.err) == (REFUSED, True), other.text
+        assert (other.exit, "has other bytes" in other.err) == (REFUSED, True), other.text
         assert registry.call("@acme/widget/-/widget-1.0.0.tgz") == approved
 
         older = build_tarball(tmp_path, "0.9.1")
@@ -96,7 +96,9 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
 
         nothing = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="2.0.0")
         assert (nothing.exit, "does not have" in nothing.out) == (0, True), nothing.text
-        assert run_target(tmp_path, "npm", "--withdraw", "@acme/widget").exit == 0
+        assert (
+            run_target(tmp_path, "npm", "--withdraw", "@acme/widget", QUORUMSEAL_FALLBACK="0.9.1").exit == 0
+        )
         assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]
 
 
@@ -183,8 +185,9 @@ def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_p
         line = ["npm", "--stage", "@acme/widget"]
         staged = run_target(tmp_path, *line, build_tarball(tmp_path))
         assert (staged.exit, f"npm stage approve {STAGE_ID}" in staged.out) == (0, True), staged.text
-        assert run_target(tmp_path, *line, tmp_path / "acme-widget-1.0.0.tgz").exit == 0
-        assert run_target(tmp_path, *line, build_tarball(tmp_path, description="other")).exit == REFUSED
+        # An attacker could have staged the same bytes with other metadata, which the registry does not show.
+        again = run_target(tmp_path, *line, tmp_path / "acme-widget-1.0.0.tgz")
+        assert (again.exit, f"npm stage reject {STAGE_ID}" in again.err) == (REFUSED, True), again.text
         revoked = run_target(tmp_path, "npm", "--stage", "--withdraw", "@acme/widget")
         assert (revoked.exit, f"npm stage reject {STAGE_ID}" in revoked.err) == (1, True)
     assert len(uploads) == 1

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Defines which metadata of an npm version decides what gets installed, for the publisher and the monitor.
+
+The uploader writes the metadata separately from the tarball, and installers act on the metadata. Approved
+bytes with an extra dependency or install script in the metadata would therefore run unapproved code. This
+attack is known as manifest confusion.
+
+A registry's values are never merged or normalized, because installers disagree about what they mean. For a
+package that is both a dependency and an optional one, npm uses the second entry, and pnpm uses the first.
+"""
+
+import hashlib
+from base64 import b64encode
+from typing import Any, Final
+from urllib.parse import urljoin, urlsplit
+
+from quorumseal.artifacts.downloads import is_allowed
+
+FIELDS: Final = (
+    *("name", "version", "scripts", "bin", "directories", "os", "cpu", "libc", "engines"),
+    *("dependencies", "optionalDependencies", "peerDependencies", "devDependencies", "acceptDependencies"),
+    *("bundleDependencies", "bundledDependencies", "dependenciesMeta", "peerDependenciesMeta"),
+)
+
+
+def served_metadata(manifest: Any, registry_url: str) -> dict[str, Any]:
+    """Return what a registry's manifest of one version tells installers."""
+    url = manifest["dist"]["tarball"]
+    # npm ignores the digest of a URL that looks like Git. GitLab serves Git repositories and tarballs from
+    # one host, and only the tarballs have "/-/" in their path.
+    prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
+    host = "registry" if is_allowed(url, [prefix]) else url
+    return _fields_of(manifest) | {"digest": manifest["dist"].get("integrity"), "download host": host}
+
+
+def expected_metadata(manifest: Any, tarball: bytes) -> dict[str, Any]:
+    """Return what ``served_metadata`` must be if a tarball was uploaded with this manifest.
+
+    The digest must be the only one, because npm accepts a tarball that matches any one of several.
+    """
+    return _fields_of(manifest) | {"digest": integrity_of(tarball), "download host": "registry"}
+
+
+def integrity_of(tarball: bytes) -> str:
+    """Return a tarball's digest in npm's format."""
+    return f"sha512-{b64encode(hashlib.sha512(tarball).digest()).decode()}"
+
+
+def _fields_of(manifest: Any) -> dict[str, Any]:
+    return {name: manifest.get(name) or None for name in FIELDS}  # Registries add and drop empty tables.
