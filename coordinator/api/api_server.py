@@ -17,6 +17,7 @@ from coordinator.api.servicer import MAX_MESSAGE_BYTES, CoordinatorServicer
 from coordinator.artifacts.service import ArtifactService
 from coordinator.membership.membership import Membership
 from coordinator.process.limits import Limits, raise_open_files
+from coordinator.process.threads import Worker
 from coordinator.writer.writer import Writer
 from quorumseal.errors import UserFacingError
 from quorumseal.rpc.transport import PublishedRelease
@@ -48,6 +49,7 @@ class ApiServer:
         )
         self._dispatcher = CallDispatcher(Authenticator(writer, self._membership, find_admission), limits)
         self._port: Future[int] = Future()
+        self._sweeper = Worker("connections", lambda: self._dispatcher.connections.sweep(self._port.result()))
         self._closing: Future[None] = Future()
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()), name="api", daemon=True)
 
@@ -64,10 +66,12 @@ class ApiServer:
         self._membership.start()
         self._thread.start()
         try:
-            return self._port.result()
+            port = self._port.result()
         except Exception:
             self.close()
             raise
+        self._sweeper.start()
+        return port
 
     def close(self) -> None:
         """Stop the server. Long polls fail so that their callers try a standby, and other RPCs can finish."""
@@ -76,6 +80,7 @@ class ApiServer:
         if self._thread.ident is not None:
             self._thread.join()
         self._servicer.transfer_threads.shutdown(cancel_futures=True)
+        self._sweeper.close()
         self._membership.close()
 
     async def _serve(self) -> None:
@@ -151,6 +156,8 @@ def _options(limits: Limits) -> list[tuple[str, int]]:
         # A growing flow-control window or a decompression bomb would let callers exhaust the memory.
         ("grpc.http2.bdp_probe", 0),
         ("grpc.compression_enabled_algorithms_bitset", 1 << grpc.Compression.NoCompression.value),
+        # Otherwise, each connection that has once received data quickly keeps a buffer of over 1 MiB.
+        ("grpc.experimental.tcp_max_read_buffer_size", 64 << 10),
         ("grpc.max_connection_idle_ms", limits.idle_seconds * _MS_PER_SECOND),
         # Leaves descriptors for the database.
         ("grpc.max_allowed_incoming_connections", raise_open_files() * 3 // 4),

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import Executor, Future
 from functools import lru_cache, partial
 from ipaddress import IPv6Address, IPv6Network, ip_address
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 from urllib.parse import unquote
 
 from coordinator.api.service_calls import AdmittedJob, JobAdmission
@@ -33,6 +33,8 @@ MIN_MAJOR_VERSION: Final = 1
 """The oldest supported major version of clients (see docs/reference/compatibility.md)."""
 MAX_ERRORS_PER_SECOND: Final = 64
 """The rate at which unauthenticated RPCs from one network get their errors. Additional RPCs wait longer."""
+ClientAddress: TypeAlias = tuple[str, int]
+"""The IP address and port of a connection's client."""
 _Result = TypeVar("_Result")
 
 
@@ -119,7 +121,7 @@ class AuthFailureThrottle:
         self._waiting = Counter[str]()
 
     async def wait(self, peer: str) -> None:
-        network = network_of(peer)
+        network = network_of(address_of(peer))
         self._waiting[network] += 1
         try:
             await asyncio.sleep(max(self._min_seconds, self._waiting[network] / MAX_ERRORS_PER_SECOND))
@@ -129,13 +131,18 @@ class AuthFailureThrottle:
                 del self._waiting[network]
 
 
-def network_of(peer: str) -> str:
-    """Return a gRPC peer's IPv4 address or IPv6 /64 network, because one client can control a whole /64."""
-    host = unquote(peer.partition(":")[2]).rpartition(":")[0].strip("[]").partition("%")[0]
+def address_of(peer: str) -> ClientAddress:
+    """Parse a gRPC peer, such as ``ipv4:192.0.2.7:50000``. A peer that has no port gets the port 0."""
+    host, _, port = unquote(peer.partition(":")[2]).rpartition(":")
+    return host.strip("[]").partition("%")[0], int(port) if port.isdecimal() else 0
+
+
+def network_of(client: ClientAddress) -> str:
+    """Return a client's IPv4 address or IPv6 /64 network, because one client can control a whole /64."""
     try:
-        address = ip_address(host)
+        address = ip_address(client[0])
     except ValueError:
-        return peer
+        return client[0]
     if isinstance(address, IPv6Address):
         return str(address.ipv4_mapped or IPv6Network((address, 64), strict=False))
     return str(address)

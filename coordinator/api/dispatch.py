@@ -9,7 +9,7 @@ sending only headers (a Slowloris attack).
 import asyncio
 import logging
 from collections import defaultdict
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, TypeAlias
@@ -25,8 +25,10 @@ from coordinator.api.callers import (
     AuthFailureThrottle,
     CallerUsage,
     ConcurrencySlot,
+    address_of,
     network_of,
 )
+from coordinator.api.connections import ConnectionLimiter
 from coordinator.api.servicer import Answer, CoordinatorServicer
 from coordinator.api.standard_services import (
     HEALTH_SERVICE,
@@ -81,6 +83,7 @@ class CallDispatcher:
         self._delayed: set[asyncio.Task[None]] = set()
         self._closing = False
         self.in_progress = 0
+        self.connections = ConnectionLimiter(limits.stranger_connections)
 
     def handlers(self, servicer: CoordinatorServicer) -> list[grpc.GenericRpcHandler]:
         """Return gRPC handlers that route every method of every service through this dispatcher."""
@@ -137,13 +140,16 @@ class CallDispatcher:
                 await context.write(response.SerializeToString())
 
     async def _report_health(self, method: str, context: _Context) -> None:
-        network = network_of(context.peer())
-        if not self._health.has_room(network):
+        network = network_of(address_of(context.peer()))
+        if method == "Watch" and not self._health.has_room(network):
             await self._delay(partial(self._delay_unauthenticated, context.peer()))
             await _abort(context, QuorumsealError("coordinator.busy"))
         try:
             async with asyncio.timeout(self._limits.call_seconds):
-                await self._health.report(network, context.write, watch=method == "Watch")
+                if method == "Watch":
+                    await self._health.watch(network, context.write)
+                else:
+                    await context.write(self._health.status())
         except (TimeoutError, grpc.aio.InternalError):
             await _abort(context, QuorumsealError("coordinator.busy"))
 
@@ -175,21 +181,24 @@ class CallDispatcher:
     async def _admit(self, method: str, context: _Context) -> Caller:
         self._require_serving()
         metadata = context.invocation_metadata() or ()
-        is_job, caller = method == "RequestReleaseForJob", None
-        with suppress(QuorumsealError):
-            caller = None if is_job else self._authenticator.identify(method, metadata)
-        if caller is None:  # A CI job is throttled like any unknown caller until its token is verified.
+        # Only a failure is delayed. Until a caller is known, a flood can push out the caller's connection.
+        try:
+            caller = await self._identify(method, metadata)
+        except QuorumsealError:
             await self._delay(partial(self._delay_unauthenticated, context.peer()))
             self._require_serving()
-            if is_job:
-                caller = await self._authenticator.identify_job(metadata)
-            else:
-                caller = self._authenticator.identify(method, metadata)
+            caller = await self._identify(method, metadata)
+        self.connections.record_caller(context.peer(), caller.account)
         account = self._account_of(caller, method)
         if self.in_progress >= self._limits.calls or account.calls >= self._limits.calls_per_caller:
             await self._delay(partial(account.budget.wait_and_charge, _ERROR_COST))
             raise QuorumsealError("coordinator.busy")
         return caller
+
+    async def _identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
+        if method == "RequestReleaseForJob":
+            return await self._authenticator.identify_job(metadata)
+        return self._authenticator.identify(method, metadata)
 
     def _account_of(self, caller: Caller, method: str) -> CallerUsage:
         # A tool keeps its reflection stream open during its other RPCs, so the two must not share slots.

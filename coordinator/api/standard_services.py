@@ -6,8 +6,10 @@ The health service is the only one that needs no token, so it must not help a st
 * It never reads a request, because gRPC would buffer a message of many megabytes before this code could
   check its size. The response therefore describes the whole server, whichever service the request names. This
   is also why the ``HealthServicer`` class from grpcio-health-checking is not used.
-* All health checks together get the limits of one caller, so they cannot crowd out members. One network gets
-  only a few of those calls, so one stranger cannot crowd out a load balancer's probes either.
+* All ``Watch`` streams together get the limits of one caller, so they cannot crowd out members. One network
+  gets only a few of those streams.
+* ``Check`` is answered at once, because answering costs no more than refusing. It shares no limit, which
+  strangers could use up to make a load balancer's probes fail.
 
 Reflection has to read requests, so ``dispatch`` admits it only with a token, like any other RPC.
 """
@@ -31,9 +33,9 @@ REFLECTION_SERVICES: Final = (
     "grpc.reflection.v1alpha.ServerReflection",
 )
 """The two versions of reflection have the same messages, so one implementation serves both."""
-MAX_HEALTH_CALLS_PER_NETWORK: Final = 16
-_HEALTH_COST: Final = 1e-3
-"""The estimated CPU seconds for one health check."""
+MAX_WATCHES_PER_NETWORK: Final = 16
+_WATCH_COST: Final = 1e-3
+"""The estimated CPU seconds for one ``Watch`` stream."""
 _WATCH_SECONDS: Final = 0.5
 
 POOL.AddSerializedFile(health_pb2.DESCRIPTOR.serialized_pb)
@@ -50,23 +52,24 @@ class HealthReporter:
         self.is_closed = False
 
     def has_room(self, network: str) -> bool:
-        """Return whether another health check from this network is within the limits."""
+        """Return whether another ``Watch`` stream from this network is within the limits."""
         is_full = self._calls.total() >= self._limits.calls_per_caller
-        return not is_full and self._calls[network] < MAX_HEALTH_CALLS_PER_NETWORK
+        return not is_full and self._calls[network] < MAX_WATCHES_PER_NETWORK
 
-    async def report(self, network: str, write: Callable[[bytes], Awaitable[None]], *, watch: bool) -> None:
-        """Write the current status. With ``watch``, also write each change until the server stops."""
+    async def watch(self, network: str, write: Callable[[bytes], Awaitable[None]]) -> None:
+        """Write the current status, and then each change until the server stops."""
         self._calls[network] += 1
         try:
-            await self._budget.wait_and_charge(_HEALTH_COST)
-            await write(reported := self._status())
-            while watch and not (self.is_closed and reported == self._status()):
+            await self._budget.wait_and_charge(_WATCH_COST)
+            await write(reported := self.status())
+            while not (self.is_closed and reported == self.status()):
                 await asyncio.sleep(_WATCH_SECONDS)
-                if (status := self._status()) != reported:
+                if (status := self.status()) != reported:
                     await write(reported := status)
         finally:
             self._calls -= Counter([network])
 
-    def _status(self) -> bytes:
+    def status(self) -> bytes:
+        """Return the serialized response to a health check."""
         status = "SERVING" if self._is_serving() and not self.is_closed else "NOT_SERVING"
         return health_pb2.HealthCheckResponse(status=status).SerializeToString()

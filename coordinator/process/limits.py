@@ -31,6 +31,8 @@ class Limits(Frozen):
     """How many RPCs per caller can have a message in memory. The other requests are not read yet."""
     calls_per_connection: int = 8
     """The maximum number of concurrent RPCs on one connection. Additional RPCs queue in the client."""
+    stranger_connections: int = 512
+    """How many connections can stay open without an authenticated RPC. Each can take up to 0.7 MiB."""
     call_seconds: float = 180
     """The time limit for an RPC, from the first byte of the request to the last byte of the response."""
     auth_failure_seconds: float = 1

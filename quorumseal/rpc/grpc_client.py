@@ -5,6 +5,7 @@ The coordinator is untrusted, so the client limits the duration and size of ever
 structure. The client does not verify signatures or log entries. The agent's replica of the log does that.
 """
 
+import random
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -294,14 +295,20 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE  # The caller compares the certificate with the expected fingerprint.
     context.set_alpn_protocols(["h2"])
-    try:
-        with (
-            socket.create_connection((host.strip("[]"), int(port)), timeout=seconds) as plain,
-            context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
-        ):
-            return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()
-    except (OSError, ValueError):
-        return None
+    ends_at = time.monotonic() + seconds
+    while (seconds := ends_at - time.monotonic()) > 0:
+        try:
+            with (
+                socket.create_connection((host.strip("[]"), int(port)), timeout=seconds) as plain,
+                context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
+            ):
+                return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()
+        except (ssl.SSLEOFError, ConnectionResetError, BrokenPipeError):
+            # During a flood, the coordinator drops connections that have not authenticated.
+            time.sleep(random.uniform(0.1, 0.5))  # noqa: S311 - retry jitter is not security-sensitive
+        except (OSError, ValueError):
+            break
+    return None
 
 
 @contextmanager

@@ -74,7 +74,13 @@ class GrpcOrg(ExitStack):
     """
 
     def __init__(
-        self, database: str, *, founded: bool = True, artifacts: dict[str, Any] | None = None, **changes: Any
+        self,
+        database: str,
+        *,
+        founded: bool = True,
+        artifacts: dict[str, Any] | None = None,
+        listen: str = "127.0.0.1:0",
+        **changes: Any,
     ) -> None:
         super().__init__()
         self.storage = self.enter_context(closing(Storage(database, "acme", create=True)))
@@ -94,7 +100,7 @@ class GrpcOrg(ExitStack):
             self.writer,
             BundleWriter(self.writer, ()).get_published,
             artifacts=self.artifacts,
-            listen="127.0.0.1:0",
+            listen=listen,
             tls=lambda: (TLS.certificate, TLS.key),
             find_handler=self.handlers.get,
             find_admission=lambda: self.job_admission,

@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from coordinator.api.callers import Authenticator, network_of
+from coordinator.api.callers import Authenticator, address_of, network_of
 from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
 from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, now, token_of
 from tests.harness.keys import key, secret
@@ -66,11 +66,11 @@ def test_the_server_refuses_tls_versions_before_1_3(grpc_org: GrpcOrg) -> None:
         ("ipv4:192.0.2.7:4711", "192.0.2.7"),
         ("ipv6:%5B::ffff:192.0.2.7%5D:4711", "192.0.2.7"),
         ("ipv6:%5B2001:db8:1:2:3:4:5:6%5D:4711", "2001:db8:1:2::/64"),
-        ("unix:", "unix:"),
+        ("unix:", ""),
     ],
 )
 def test_unauthenticated_callers_are_grouped_by_ipv4_address_or_ipv6_prefix(peer: str, network: str) -> None:
-    assert network_of(peer) == network
+    assert network_of(address_of(peer)) == network
 
 
 @pytest.mark.parametrize(

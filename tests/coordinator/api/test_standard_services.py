@@ -15,7 +15,7 @@ from grpc_reflection.v1alpha.reflection_pb2 import ServerReflectionRequest, Serv
 
 from coordinator.api.standard_services import (
     HEALTH_SERVICE,
-    MAX_HEALTH_CALLS_PER_NETWORK,
+    MAX_WATCHES_PER_NETWORK,
     REFLECTION_SERVICES,
     HealthReporter,
 )
@@ -96,7 +96,7 @@ def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("calls", "allowed"), [(32, 2), (Limits().calls, MAX_HEALTH_CALLS_PER_NETWORK)])
+@pytest.mark.parametrize(("calls", "allowed"), [(32, 2), (Limits().calls, MAX_WATCHES_PER_NETWORK)])
 def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated_callers(
     tmp_path: Path, calls: int, allowed: int
 ) -> None:
@@ -108,10 +108,19 @@ def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated
         assert not extra.done()
         assert call_raw_rpc(grpc_org, "GetPolicy", b"")
         health: HealthReporter = grpc_org.api._dispatcher._health
-        assert health.has_room("192.0.2.7") is (allowed == MAX_HEALTH_CALLS_PER_NETWORK)
+        assert health.has_room("192.0.2.7") is (allowed == MAX_WATCHES_PER_NETWORK)
         for watch in watches:
             watch.cancel()
         eventually(lambda: not health._calls)
+
+
+@pytest.mark.slow
+def test_strangers_who_use_up_the_limit_on_watchers_cannot_make_a_probe_fail(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=32) as grpc_org:
+        watches = [health_of(grpc_org).Watch(HealthCheckRequest()) for _ in range(2)]
+        assert {next(watch).status for watch in watches} == {SERVING}
+        assert health_of(grpc_org).Check(HealthCheckRequest()).status == SERVING
+        assert health_of(grpc_org).Watch(HealthCheckRequest()).code() is grpc.StatusCode.UNAVAILABLE
 
 
 @pytest.mark.parametrize("service", REFLECTION_SERVICES)

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Limits the number of unauthenticated connections, so that a stranger cannot exhaust the server's memory.
+
+Each connection costs memory for its buffers, before any RPC reaches this program. A connection is a
+*stranger's* until an RPC on it authenticates, and so is each connection of one caller beyond
+``MAX_CONNECTIONS_PER_CALLER``. If strangers have too many connections, the network that has the most loses
+its oldest. A new connection is never refused, so a member gets in even from the attacker's own address.
+
+gRPC cannot do this. Its limit on connections refuses new ones, which would let a stranger lock members out,
+and its Python API has neither a memory quota nor a way to close one connection. This module therefore finds
+gRPC's sockets among the process's file descriptors, and shuts them down, after which gRPC closes them. It
+must never close a descriptor, which gRPC still owns. It must not duplicate one either, because closing a copy
+of SQLite's descriptor would release the locks on the database.
+"""
+
+import os
+import socket
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Final
+
+from coordinator.api.callers import ClientAddress, address_of, network_of
+
+MAX_CONNECTIONS_PER_CALLER: Final = 64
+_SWEEP_SECONDS: Final = 0.1
+
+
+class ConnectionLimiter:
+    """Disconnects strangers. One thread calls ``sweep``, and any thread may call ``record_caller``."""
+
+    def __init__(self, max_strangers: int) -> None:
+        self._max_strangers = max_strangers
+        self._accounts: dict[ClientAddress, str] = {}
+        """The account that last authenticated, by the client's IP address and port."""
+        self._connections: list[tuple[int, ClientAddress]] = []
+        """The descriptor and client of each connection that the last search found, oldest first."""
+        self._authenticated = 0
+
+    def record_caller(self, peer: str, account: str) -> None:
+        """Record that an RPC has authenticated on the connection of this gRPC peer."""
+        self._accounts[address_of(peer)] = account
+
+    def sweep(self, port: int) -> float:
+        """Shut down the excess connections to a port, and return the seconds until the next sweep."""
+        recorded, descriptors = set(self._accounts), os.listdir("/dev/fd")  # noqa: PTH208 - Path is slower
+        # Examining every socket is too slow to repeat for an idle server with thousands of agents.
+        if max(len(descriptors), len(recorded)) <= self._authenticated + self._max_strangers:
+            return _SWEEP_SECONDS
+        found = {
+            (descriptor, client)
+            for descriptor in map(int, descriptors)
+            if (client := _find_client(descriptor, port))
+        }
+        remaining = [connection for connection in self._connections if connection in found]
+        self._connections = [*remaining, *sorted(found.difference(remaining))]
+        for client in recorded - {client for _, client in found}:
+            del self._accounts[client]
+        for descriptor, client in self._rank_strangers()[self._max_strangers :]:
+            # gRPC may have closed the connection since the search, and the descriptor may have been reused.
+            if _find_client(descriptor, port) == client:
+                with suppress(OSError), _borrow_socket(descriptor) as connection:
+                    connection.shutdown(socket.SHUT_RDWR)
+        return _SWEEP_SECONDS
+
+    def _rank_strangers(self) -> list[tuple[int, ClientAddress]]:
+        """Return the strangers' connections: each network's newest, then its second newest, and so on."""
+        by_account, by_network, strangers, ranks = Counter[str](), Counter[str](), [], {}
+        for descriptor, client in self._connections:
+            account = self._accounts.get(client)
+            if account is not None and by_account[account] < MAX_CONNECTIONS_PER_CALLER:
+                by_account[account] += 1
+            else:
+                strangers.append((descriptor, client))
+        self._authenticated = by_account.total()
+        for descriptor, client in reversed(strangers):
+            by_network[network := network_of(client)] += 1
+            ranks[descriptor, client] = by_network[network]
+        return sorted(ranks, key=ranks.__getitem__)
+
+
+def _find_client(descriptor: int, port: int) -> ClientAddress | None:
+    """Return the client's IP address and port, if the descriptor is a connection to the given local port."""
+    with suppress(OSError), _borrow_socket(descriptor) as connection:
+        if connection.family in (socket.AF_INET, socket.AF_INET6) and connection.getsockname()[1] == port:
+            host, client_port = connection.getpeername()[:2]
+            return host.removeprefix("::ffff:") if "." in host else host, client_port
+    return None
+
+
+@contextmanager
+def _borrow_socket(descriptor: int) -> Iterator[socket.socket]:
+    """Wrap a descriptor without taking ownership of it. Raise ``OSError`` if it is not a socket."""
+    connection = socket.socket(fileno=descriptor)
+    try:
+        yield connection
+    finally:
+        connection.detach()
