@@ -10,6 +10,7 @@ import secrets
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import Executor, Future
+from datetime import datetime, timedelta
 from functools import lru_cache, partial
 from ipaddress import IPv6Address, IPv6Network, ip_address
 from typing import Any, Final, TypeAlias, TypeVar
@@ -33,6 +34,9 @@ MIN_MAJOR_VERSION: Final = 1
 """The oldest supported major version of clients (see docs/reference/compatibility.md)."""
 MAX_ERRORS_PER_SECOND: Final = 64
 """The rate at which unauthenticated RPCs from one network get their errors. Additional RPCs wait longer."""
+MAX_TICKET_AGE: Final = timedelta(hours=1)
+"""How long a CI job can upload. If the job runs again, it gets a new ticket and resumes its upload."""
+_TICKET_PREFIX: Final = "Upload "
 ClientAddress: TypeAlias = tuple[str, int]
 """The IP address and port of a connection's client."""
 _Result = TypeVar("_Result")
@@ -46,9 +50,8 @@ class Authenticator:
     ) -> None:
         self._writer, self._membership, self._find_admission = writer, membership, find_admission
         self._check_signed = lru_cache(maxsize=4096)(AuthToken.check_signed)
-        self._tickets: dict[str, Caller] = {}
-        """The CI jobs that may upload, by ticket. After a restart, a job must run again to get a ticket."""
-        self._ticket_of_request: dict[str, str] = {}
+        self._tickets: dict[str, tuple[Caller, datetime]] = {}
+        """The CI jobs that may upload, and until when, by ticket. A restart ends every ticket."""
 
     def is_serving(self) -> bool:
         return self._writer.is_serving
@@ -59,8 +62,12 @@ class Authenticator:
     def identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
         """Authenticate and authorize an RPC, and return its caller. Raise ``QuorumsealError`` on failure."""
         headers = [str(value) for name, value in metadata if name == AUTH_HEADER]
-        if method == "PutArtifact" and (job := self._tickets.get(",".join(headers))):
-            return job
+        clock = self._writer.clock
+        if method == "PutArtifact" and (header := ",".join(headers)).startswith(_TICKET_PREFIX):
+            ticket = self._tickets.get(header)
+            if ticket is None or ticket[1] <= clock.now():
+                raise QuorumsealError("caller.token", cause="upload")
+            return ticket[0]
         token = AuthToken.read(headers)
         caller = self._membership.find_caller(token.key)
         if caller is None:
@@ -70,7 +77,6 @@ class Authenticator:
         require(is_exempt or not caller.is_blocked, "key.blocked", signer=caller.name)
         _check_version(metadata)
 
-        clock = self._writer.clock
         clock.compare_with_caller(token.signed_at)
         at = clock.now()
         require(token.is_valid_at(at), "caller.clock", at=at)
@@ -95,8 +101,12 @@ class Authenticator:
         request = job.start(sent)
         if request is None:
             return wire.RequestReleaseForJobResponse()
-        ticket = self._ticket_of_request.setdefault(request, f"Upload {secrets.token_urlsafe(32)}")
-        self._tickets[ticket] = replace(caller, ticket_for=request)
+        at = self._writer.clock.now()
+        for earlier, (_, expires) in self._tickets.copy().items():  # Other threads also issue tickets.
+            if expires <= at:
+                self._tickets.pop(earlier, None)
+        ticket = _TICKET_PREFIX + secrets.token_urlsafe(32)
+        self._tickets[ticket] = replace(caller, ticket_for=request), at + MAX_TICKET_AGE
         return wire.RequestReleaseForJobResponse(request_digest=request, upload_token=ticket)
 
     def check_still_known(self, caller: Caller) -> None:

@@ -59,8 +59,8 @@ def make_address_invitations(settings: CoordinatorSettings, names: Iterable[str]
 
 
 def address_for_jobs(settings: CoordinatorSettings) -> str:
-    """Return the value that CI jobs pass to ``--as-job``: the address, and any certificate fingerprint."""
-    return f"{settings.address}/{_fingerprint(settings).hex()}".removesuffix("/")
+    """Return the value that CI jobs pass to ``--as-job``: the organization, address, and any fingerprint."""
+    return f"{settings.organization}@{settings.address}/{_fingerprint(settings).hex()}".removesuffix("/")
 
 
 def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:

@@ -138,9 +138,8 @@ class JobResumer:
         }
         is_same_log = ceremony.ceremony.policy.log.origin == state.policy.log.origin
         # Agents make the same check, so a request that fails it could never be approved.
-        check_job(
-            request, evidence, require_readable(state.settings), at=requested_at if is_same_log else now
-        )
+        at = requested_at if is_same_log else now
+        check_job(request, evidence, require_readable(state.settings), state.root.organization, at=at)
         self._context.submit(sign_payload(write_payload(request), self._key), [*attachments.values()])
 
 
@@ -173,10 +172,9 @@ class OidcAdmission:
         if not (parts := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
             raise QuorumsealError("caller.token")
         product, version, token = check_name(parts[1]), check_version(parts[2]), parts[3].encode()
-        keys = await self._fetch_keys(find_job(require_readable(state.settings), product).issuer)
-        push = open_token(
-            token, keys, require_readable(state.settings), product, version, at=self._context.now()
-        )
+        settings, organization = require_readable(state.settings), state.root.organization
+        keys = await self._fetch_keys(find_job(settings, product).issuer)
+        push = open_token(token, keys, settings, organization, product, version, at=self._context.now())
         start = partial(self._start, (product, version), token, keys, state)
         return AdmittedJob(person=push.person, key=self._key.public, start=start)
 
@@ -205,6 +203,7 @@ class OidcAdmission:
         require(TOKEN_FILE not in sent.evidence, "request.file_name", cause="duplicate", name=TOKEN_FILE)
         files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
         params = JobRequestParams(
+            organization=state.root.organization,
             product=release[0],
             version=release[1],
             artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),

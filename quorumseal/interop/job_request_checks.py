@@ -20,7 +20,12 @@ from quorumseal.statements.policy_settings import PolicySettings
 
 
 def check_job(
-    request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, *, at: datetime
+    request: Request,
+    evidence: Mapping[str, bytes],
+    settings: PolicySettings,
+    organization: str,
+    *,
+    at: datetime,
 ) -> Finding:
     """Verify the job's token against the request, and return a finding that says what the token proves.
 
@@ -31,6 +36,7 @@ def check_job(
         request: The release request that the coordinator signed for the job.
         evidence: The content of the request's evidence files by name, including the token.
         settings: The policy settings, which list the trusted jobs and the CI accounts of the signers.
+        organization: The name of the organization, which the token's audience must contain.
         at: The time when the log first recorded the request, even if the request was resumed later.
 
     Raises:
@@ -46,6 +52,7 @@ def check_job(
     if len(evidence) != len(notes.evidence):
         raise _error("Evidence is missing, so the token cannot be compared with it")
     params = JobRequestParams(
+        organization=organization,
         product=request.product,
         version=request.version,
         artifacts=request.artifacts,

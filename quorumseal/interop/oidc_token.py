@@ -2,8 +2,9 @@
 """Verifies the OpenID Connect (OIDC) token with which a CI job requests a release.
 
 The coordinator and every approver's agent run these checks. The token's claims must name the repository,
-workflow, and tag that the policy allows. The token's audience (``aud``) claim must be a hash of the request,
-so a stolen token cannot be used to request other files.
+workflow, and tag that the policy allows. The token's audience (``aud``) claim must name the organization
+and a hash of the request, so a stolen token can be used neither for other files nor in another organization
+that trusts the same workflow.
 
 PyJWT verifies the signature. This module checks the claims itself, because a token must have been valid when
 the request was logged, which can be days before an approver sees it.
@@ -46,6 +47,7 @@ IssuerKeys: TypeAlias = Mapping[str, RSAPublicKey]
 class JobRequestParams(Frozen):
     """The parts of a release request that a CI job chooses. The coordinator fills in the rest."""
 
+    organization: str
     product: str
     version: str
     artifacts: tuple[Subject, ...]
@@ -60,7 +62,7 @@ class JobRequestParams(Frozen):
         artifacts: JsonValue = {subject.name: subject.to_json() for subject in self.artifacts}
         texts = [self.download or "", *filter(None, [self.ticket])]
         data: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), *texts]
-        return f"quorumseal:ask-1:{digest_of(canonical_json(data))}"
+        return f"quorumseal:{self.organization}:{digest_of(canonical_json(data))}"
 
 
 class VerifiedTagPush(Frozen):
@@ -96,16 +98,23 @@ def check_token(
     Raises:
         UserFacingError: With the code ``job.token``, if any check fails.
     """
-    push = open_token(token, keys, settings, params.product, params.version, at=at)
+    push = open_token(token, keys, settings, params.organization, params.product, params.version, at=at)
     if push.audience != params.audience:
         raise _error("aud", "The token was issued for other files, evidence, or URLs")
     return push
 
 
 def open_token(
-    token: bytes, keys: IssuerKeys, settings: PolicySettings, product: str, version: str, *, at: datetime
+    token: bytes,
+    keys: IssuerKeys,
+    settings: PolicySettings,
+    organization: str,
+    product: str,
+    version: str,
+    *,
+    at: datetime,
 ) -> VerifiedTagPush:
-    """Verify a token as ``check_token`` does, except for its audience.
+    """Verify a token as ``check_token`` does, except for the hash in its audience.
 
     The coordinator calls this function first, so that it never parses an unauthenticated caller's request.
     """
@@ -132,6 +141,8 @@ def open_token(
         number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
     except (FormatError, PyJWTError, ValueError):
         raise _error("form", f"This is not a valid job token from {job.host}") from None
+    if not audience.startswith(f"quorumseal:{organization}:"):
+        raise _error("organization", f"The token was not issued for the organization {organization}")
     if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
         raise _error("form", "The token has an invalid account ID or commit hash")
     for ci_account in settings.accounts or ():

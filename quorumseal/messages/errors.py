@@ -310,7 +310,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Run the job again in a minute."),
     ("job.token product", "The policy does not allow any CI job to request this product", *_JOB),
     ("job.token aud", "The job's token was issued for other files",
-     "Use the same arguments for --print-audience and --as-job."),
+     "Use the same arguments with and without --print-audience."),
+    ("job.token organization", "The job's token was not issued for this organization",
+     'To see the value for --as-job, run "quorumseal doctor" on the coordinator.'),
     ("job.token exp", "The job's token has expired, or a clock is wrong", "Run the job again."),
     ("job.token", "The token's {cause} claim does not match what the policy allows for this release", *_JOB),
     ("job.token", "The token does not identify a CI job that is allowed to request this release", *_JOB),
@@ -419,6 +421,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     # It has no command either, because one that installs "." could run a release that is under review.
     ("caller.version", "The coordinator no longer supports this version of Quorumseal",
      "Install the latest version from the same source as this one."),
+    ("caller.token upload", "The job's permission to upload has ended", "Run the job again."),
     ("caller.token", "The authentication token is missing or malformed", *_UPGRADE),
     ("message.malformed", "The message that was sent has an invalid {field}", *_UPGRADE),
     ("message.malformed", "The message that was sent is malformed", *_UPGRADE),

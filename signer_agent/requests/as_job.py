@@ -24,21 +24,32 @@ from signer_agent.requests.release_request import ReleaseRequestOptions, collect
 from signer_agent.review.evidence import gather_evidence
 from signer_agent.review.local_artifacts import check_approvable
 
+_ADDRESS: Final = re.compile(
+    r"(?P<organization>[a-z0-9._-]{1,64})@(?P<hosts>[^/@]+)(?:/(?P<fingerprint>[0-9a-f]{32}))?"
+)
 _MAX_TOKEN_BYTES: Final = 7000
 """The token is sent in a gRPC header, and gRPC rejects headers of 8 KiB or more."""
 
 
-def request_as_job(release: tuple[str, str], options: ReleaseRequestOptions, address: str | None) -> None:
-    """Send a CI job's release request to the coordinator at ``address``.
+def request_as_job(
+    release: tuple[str, str], options: ReleaseRequestOptions, address: str, *, print_audience: bool
+) -> None:
+    """Send a CI job's release request to the organization and coordinator that ``address`` names.
 
-    If ``address`` is None, only print the audience (the ``aud`` claim) that the job's token must have.
+    With ``print_audience``, only print the audience (the ``aud`` claim) that the job's token must have. The
+    job never asks the coordinator for the organization's name, because the coordinator could name another.
     """
+    if not (parts := _ADDRESS.fullmatch(address)):
+        reason = "A CI job needs --as-job ORGANIZATION@HOST:PORT, which can end in /FINGERPRINT"
+        next_step = 'To see the value to use, run "quorumseal doctor" on the coordinator.'
+        raise UserFacingError("usage.arguments", reason, next_step)
     files, artifacts = collect_artifacts(options)
     check_approvable(files, None)
     evidence, uploads = gather_evidence(options.evidence), select_uploads(options, files)
     product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
     params = JobRequestParams(
+        organization=parts["organization"],
         product=product,
         version=version,
         artifacts=artifacts,
@@ -46,18 +57,18 @@ def request_as_job(release: tuple[str, str], options: ReleaseRequestOptions, add
         download=options.download,
         ticket=options.ticket,
     )
-    if address is not None:
+    if not print_audience:
         listed = [canonical_json(subject.to_json()) for subject in artifacts]
         message = RequestReleaseForJobRequest(
             artifacts=listed, evidence=evidence, ticket=options.ticket or ""
         )
         if options.download is not None:
             message.download_url = options.download
-        _send(address, params, message, uploads)
+        _send(parts["hosts"], bytes.fromhex(parts["fingerprint"] or ""), params, message, uploads)
     screen = Screen(sys.stdout)
     if options.json:
         print_json({"done": True, "audience": params.audience})
-    elif address is None:
+    elif print_audience:
         sys.stdout.write(f"{params.audience}\n")
     else:
         screen.say(Severity.WAITING, f"The coordinator received this job's request for {product} {version}.")
@@ -65,19 +76,18 @@ def request_as_job(release: tuple[str, str], options: ReleaseRequestOptions, add
 
 
 def _send(
-    address: str, params: JobRequestParams, message: RequestReleaseForJobRequest, uploads: Mapping[bytes, str]
+    address: str,
+    fingerprint: bytes,
+    params: JobRequestParams,
+    message: RequestReleaseForJobRequest,
+    uploads: Mapping[bytes, str],
 ) -> None:
-    if not (parts := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
-        reason = "--as-job takes HOST:PORT or HOST:PORT/FINGERPRINT"
-        raise UserFacingError(
-            "usage.arguments", reason, 'To see the value to use, run "quorumseal doctor" on the coordinator.'
-        )
     token = os.environ.get("QUORUMSEAL_TOKEN") or _fetch_github_token(params.audience)
     if not re.fullmatch(rf"[\w.-]{{1,{_MAX_TOKEN_BYTES}}}", token, re.ASCII):
         raise _no_token("the value that the job received is not a valid token")
     authorization = f"Job {params.product}@{params.version} {token}"
     try:
-        may_upload = start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message, uploads)
+        may_upload = start_for_job(address, fingerprint, authorization, message, uploads)
     except CoordinatorError as error:
         if error.code != "request.open_exists":
             raise

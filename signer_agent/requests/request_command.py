@@ -118,7 +118,7 @@ def _request_reapproval(options: Options) -> int:
 def _add_as_job_options(parser: ArgumentParser) -> None:
     about = "in CI, send the request to ADDRESS with the job's OIDC token"
     parser.add_argument("--as-job", metavar="ADDRESS", help=about)
-    about = "print the audience that the job's token needs, and exit"
+    about = "with --as-job, only print the audience that the job's token needs"
     parser.add_argument("--print-audience", action="store_true", help=about)
 
 
@@ -141,5 +141,5 @@ def _request_as_job(options: Options) -> int:
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
     from signer_agent.requests.as_job import request_as_job  # Only a CI job needs the OIDC code.
 
-    request_as_job(options.release, options, None if options.print_audience else options.as_job)
+    request_as_job(options.release, options, options.as_job or "", print_audience=options.print_audience)
     return ExitCode.DONE

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests ``request --as-job`` with real processes."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,9 @@ from tests.harness.process_org import OPERATOR, open_process_org
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
+
+LABS = "--product widget --signer alice=engineering --signer bob=security "
+LABS += "--job github.com/acme/widget=456789 --account alice=1"
 
 
 def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_it(tmp_path: Path) -> None:
@@ -47,14 +51,31 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
         assert "eyJ" not in said + "".join(result.text for result in (impostor, stranger, *asked))
 
 
+def test_a_token_that_a_job_got_for_another_organization_is_refused(tmp_path: Path) -> None:
+    with open_process_org(tmp_path) as team, issuing() as issuer:
+        address = found_with_job(team, issuer)
+        labs = team.run("labs", f"coordinator init labs {LABS} --json").json
+        (labs_address,) = re.findall(r'COORDINATOR: "(.*)"', *labs["workflows"].values())
+        team.computer("runner")
+        request = f"request widget@1.0 {team.build('1.0')} --as-job"
+        # Every member of labs can read this token in the log of labs.
+        stolen = issuer.mint(team.run("runner", f"{request} {labs_address} --print-audience").out.strip())
+        replay = run_job(team, "gitlab", f"{request} {address}", lambda _: stolen)
+        assert replay.code == "job.token"
+        assert "not issued for this organization" in replay.text
+        assert team.run("alice", "show widget@1.0", exit_code=None).code == "release.unknown"
+
+
 @pytest.mark.parametrize(
     ("options", "token", "message"),
     [
-        ("file --as-job host:1", "", "the CI provider did not supply one"),
-        ("file --as-job host:1", "a secret\n", "is not a valid token"),
-        ("file --as-job host:1/abc", "a.b.c", "--as-job takes HOST:PORT"),
-        ("file --as-job host:1 --role release", "a.b.c", "can add only --evidence"),
-        ("file --as-job host:1 --waive tests", "a.b.c", "can add only --evidence"),
+        ("file --as-job acme@host:1", "", "the CI provider did not supply one"),
+        ("file --as-job acme@host:1", "a secret\n", "is not a valid token"),
+        ("file --as-job acme@host:1/abc", "a.b.c", "needs --as-job ORGANIZATION@HOST:PORT"),
+        ("file --as-job host:1", "a.b.c", "needs --as-job ORGANIZATION@HOST:PORT"),
+        ("file --print-audience", "", "needs --as-job ORGANIZATION@HOST:PORT"),
+        ("file --as-job acme@host:1 --role release", "a.b.c", "can add only --evidence"),
+        ("file --as-job acme@host:1 --waive tests", "a.b.c", "can add only --evidence"),
         ("--print-audience", "", "A CI job needs a release and files"),
     ],
 )

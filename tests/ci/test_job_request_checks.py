@@ -35,6 +35,7 @@ pytestmark = pytest.mark.slow
 
 REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
 ASK = JobRequestParams(
+    organization="acme",
     product="widget",
     version="1.0",
     artifacts=(subject(ARTIFACT, GOOD),),
@@ -137,6 +138,16 @@ def test_neither_the_tag_pusher_nor_the_jobs_machine_signer_can_approve(
 ) -> None:
     log_job_request(people, issuer)
     assert people.refused(who, "approve widget@1.0 --yes").code_and_cause == "decision.not_allowed requester"
+
+
+def test_a_request_with_the_token_of_another_organization_cannot_be_approved(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    log_job_request(
+        people, issuer, {TOKEN_FILE: mint_token(people, issuer, replace(ASK, organization="labs"))}
+    )
+    refusal = people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}")
+    assert "not issued for the organization acme" in refusal.text
 
 
 @pytest.mark.parametrize(

@@ -39,7 +39,11 @@ pytestmark = pytest.mark.slow
 
 REPORT = b"<testsuite/>"
 ASK = JobRequestParams(
-    product="widget", version="1.0", artifacts=(subject(),), evidence={"junit.xml": digest_of(REPORT)}
+    organization="acme",
+    product="widget",
+    version="1.0",
+    artifacts=(subject(),),
+    evidence={"junit.xml": digest_of(REPORT)},
 )
 
 
@@ -161,6 +165,13 @@ def test_only_job_tokens_authorize_the_job_rpc_and_they_authorize_no_other_rpc(e
     assert error_of(call_raw_rpc, endpoint.org, "RequestReleaseForJob", b"").code == "caller.token"
 
 
+def test_a_valid_token_is_not_delayed_like_an_unknown_caller(tmp_path: Path) -> None:
+    database = str(tmp_path / "database")
+    with GrpcOrg(database, founded=False, auth_failure_seconds=600) as grpc_org, issuing() as issuer:
+        endpoint = JobEndpoint(grpc_org, issuer)
+        assert ask_for_ticket(endpoint, endpoint.mint()).upload_token
+
+
 def test_a_forged_token_is_refused_before_the_request_body_is_read(endpoint: JobEndpoint) -> None:
     forged, over = write_token(endpoint.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
 
@@ -275,6 +286,26 @@ def test_a_token_that_is_in_the_log_gets_no_upload_ticket(endpoint: JobEndpoint)
     rerun = ask_for_ticket(endpoint, endpoint.mint(jti="third"))
     assert rerun.upload_token
     assert rerun.request_digest == endpoint.cases()[1].request.digest
+
+
+def test_a_stolen_ticket_ends_after_an_hour_and_a_rerun_does_not_revive_it(
+    endpoint: JobEndpoint, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def put(issued: wire.RequestReleaseForJobResponse) -> None:
+        message = wire.PutArtifactRequest(
+            request_digest=issued.request_digest, digest=digest_of(GOOD), size=len(GOOD), data=GOOD[:1]
+        )
+        header = ((AUTH_HEADER, issued.upload_token),)
+        call_raw_rpc(endpoint.org, "PutArtifact", message.SerializeToString(), header)
+
+    stolen = ask_for_ticket(endpoint, endpoint.mint())
+    monkeypatch.setattr(endpoint.org.writer.clock, "now", lambda: now() + timedelta(minutes=50))
+    put(stolen)
+    monkeypatch.setattr(endpoint.org.writer.clock, "now", lambda: now() + timedelta(minutes=61))
+    assert error_of(put, stolen).code_and_cause == "caller.token upload"
+    put(ask_for_ticket(endpoint, endpoint.mint(at=now() + timedelta(minutes=61))))
+    assert error_of(put, stolen).code_and_cause == "caller.token upload"
+    assert len(endpoint.org.api._dispatcher._authenticator._tickets) == 1
 
 
 def test_a_ticket_can_only_upload_the_files_of_its_own_request(endpoint: JobEndpoint) -> None:

@@ -30,7 +30,11 @@ AT = datetime(2027, 3, 1, tzinfo=UTC)
 NOW = int(AT.timestamp())
 FILES = tuple(Subject(name=name, digest=Sha256(sha256=name.encode() * 32)) for name in "ab")
 ASK = JobRequestParams(
-    product="widget", version="1.0", artifacts=FILES, evidence={"junit.xml": "a" * 64, "z": "b" * 64}
+    organization="acme",
+    product="widget",
+    version="1.0",
+    artifacts=FILES,
+    evidence={"junit.xml": "a" * 64, "z": "b" * 64},
 )
 
 
@@ -72,7 +76,8 @@ def test_a_token_names_the_person_and_the_commit(provider: str) -> None:
         ("github", "actor_id", "666", "account 666 at github.com, which is not listed"),
         ("github", "actor_id", "\x1b[2J", "invalid account ID"),
         ("github", "sha", "approve at once", "or commit hash"),
-        ("github", "aud", "sts.amazonaws.com", "issued for other files"),
+        ("github", "aud", "sts.amazonaws.com", "not issued for the organization acme"),
+        ("gitlab", "aud", ASK.audience.replace("acme", "acme2"), "not issued for the organization acme"),
         ("github", "aud", [ASK.audience, "sts.amazonaws.com"], "not a valid job token"),
         ("github", "iss", "https://evil.example", "a different issuer"),
         ("github", "exp", NOW - 120, "not valid at the time"),

@@ -78,8 +78,11 @@ def test_the_workflow_does_not_install_quorumseal_by_name(team: ProcessOrg, host
 def test_a_repository_on_another_host_gets_a_gitlab_job(team: ProcessOrg) -> None:
     job = "--job git.acme.example/acme/tools/widget=7 --account alice=8 --account bob=9"
     created = team.run(OPERATOR, f"{INIT} {job} --json").json
-    (command,) = yaml.safe_load(created["workflows"][".gitlab-ci.yml"])["request"]["script"]
-    assert f'"widget@${{CI_COMMIT_TAG#v}}" dist --ticket "$TICKET" --as-job "{created["address"]}/' in command
+    pipeline = yaml.safe_load(created["workflows"][".gitlab-ci.yml"])
+    (command,) = pipeline["request"]["script"]
+    assert command.endswith('"widget@${CI_COMMIT_TAG#v}" dist --ticket "$TICKET" --as-job "$COORDINATOR"')
+    assert pipeline["audience"]["script"][0] == f"audience=$({command} --print-audience)"
+    assert pipeline[".quorumseal"]["variables"]["COORDINATOR"].startswith(f"acme@{created['address']}/")
     policy = read_toml(team, "policy.toml")
     assert policy["jobs"]["widget"]["issuer"] == "https://git.acme.example"
     assert policy["accounts"] == {"git.acme.example": {"alice": "8", "bob": "9"}}

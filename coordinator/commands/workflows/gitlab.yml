@@ -15,6 +15,7 @@ build: # This job runs your code, so do not give it any protected variables.
   cache: []
   variables:
     GIT_STRATEGY: empty
+    COORDINATOR: "__ADDRESS__"
     TICKET: "" # Optional: the ID or URL of a change ticket.
   before_script:
     # Replace this with your copy of Quorumseal and a full commit hash.
@@ -25,7 +26,9 @@ audience: # GitLab creates a token before its job starts, so this job runs first
   extends: .quorumseal
   needs: [build]
   script:
-    - audience=$(quorumseal request "__PRODUCT__@${CI_COMMIT_TAG#v}" dist --ticket "$TICKET" --print-audience)
+    - >-
+      audience=$(quorumseal request "__PRODUCT__@${CI_COMMIT_TAG#v}" dist
+      --ticket "$TICKET" --as-job "$COORDINATOR" --print-audience)
     - echo "AUDIENCE=$audience" >audience.env
   artifacts:
     reports:
@@ -41,4 +44,4 @@ request:
   script:
     - >-
       quorumseal request "__PRODUCT__@${CI_COMMIT_TAG#v}" dist
-      --ticket "$TICKET" --as-job "__ADDRESS__"
+      --ticket "$TICKET" --as-job "$COORDINATOR"

@@ -86,7 +86,7 @@ jobs:
           --ticket "$TICKET"
         env:
           IMAGE: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
-          COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
+          COORDINATOR: acme@coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
           TICKET: "" # Optional: the ID or URL of a change ticket.
 
   publish: # This job runs no code from the repository.

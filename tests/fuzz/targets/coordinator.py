@@ -157,7 +157,7 @@ _METHODS: Final = {
 }
 _KEYS: Final = {"alice": "alice/witness", "erin": "erin/invitation", "mallory": "mallory"}
 _HEADERS: Final = {name: str(AuthToken.make("acme", secret(label), at=_NOW)) for name, label in _KEYS.items()}
-_JOB_TOKEN: Final = FakeOidcIssuer().mint("any", "3.0", _NOW).decode()
+_JOB_TOKEN: Final = FakeOidcIssuer().mint("quorumseal:acme:any", "3.0", _NOW).decode()
 
 
 def _write_call(method: str, draft: bytes) -> bytes:
@@ -209,7 +209,7 @@ async def _call(site: _FuzzedCoordinator, method: str, header: str, message: byt
             "coordinator.services.oidc_admission.fetch_keys",
             lambda _: {"first": rsa_key("first").public_key()},
         ),
-        patch.object(JobRequestParams, "audience", "any"),  # the job's token is good for whatever it asks
+        patch.object(JobRequestParams, "audience", "quorumseal:acme:any"),  # The token fits any request.
     ):
         await handler.stream_stream(None, context)
 

@@ -175,7 +175,7 @@ _HEADER: Final = b'{"alg":"RS256","kid":"first"}'
 
 
 def _claims(issuer: FakeOidcIssuer) -> bytes:
-    return json.dumps(issuer.claims("audience", at=START), separators=(",", ":")).encode()
+    return json.dumps(issuer.claims("quorumseal:acme:any", at=START), separators=(",", ":")).encode()
 
 
 @cache
@@ -194,7 +194,9 @@ def read_job_token(data: bytes) -> None:
     honest = encode(_HEADER) + b"." + encode(_claims(issuer))
     signature = rsa_key("first").sign(signed, PKCS1v15(), SHA256()) if signs_anything else _sign(honest)
     keys = {"first": rsa_key("first").public_key()}
-    push = open_token(signed + b"." + encode(signature), keys, issuer.settings(), "widget", "1.0", at=START)
+    push = open_token(
+        signed + b"." + encode(signature), keys, issuer.settings(), "acme", "widget", "1.0", at=START
+    )
     said, true = json.loads(claims), json.loads(_claims(issuer))
     chosen_by_policy = true.keys() - {"aud", "sha", "iat", "nbf", "exp"}
     check_honest(signs_anything or signed == honest, push)

@@ -35,6 +35,6 @@ def test_reapprove_refuses_only_options_that_describe_a_release(
 def test_ci_job_request_refuses_only_options_that_need_a_signer(
     option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    code = main(f"request widget@1.0 file --print-audience {option}".split())
+    code = main(f"request widget@1.0 file --as-job acme@host:1 --print-audience {option}".split())
     is_refused = "A CI job needs" in capsys.readouterr().err
     assert (code, is_refused) == ((0, False) if option in (*CONTENTS, *HARMLESS) else (2, True))
