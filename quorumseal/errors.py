@@ -109,6 +109,7 @@ _EXITS: Final = {
     "release.held": ExitCode.REVOKED,
     "release.lapsed": ExitCode.REVOKED,
     "release.waiting": ExitCode.WAITING,
+    "stop.unconfirmed": ExitCode.WAITING,
     "release.provisional": ExitCode.PROVISIONAL,
     "status.missing": ExitCode.CANNOT_TELL,
     "status.unreadable": ExitCode.CANNOT_TELL,

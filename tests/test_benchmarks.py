@@ -16,6 +16,7 @@ from tests.harness.in_memory_org import InMemoryOrg
 ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # Each value is the options, the required programs, and text from the last output line.
     "__main__": ("--smallest", "go cosign openssl", "Go"),
+    "confirmation": ("--rounds 1", "", "Worst"),
     "failover": ("--help", "", "PgBouncer"),  # A full run needs Patroni, and takes minutes.
     "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.

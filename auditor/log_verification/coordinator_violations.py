@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import date, datetime
-from typing import Final
+from typing import Final, TypeVar
 
 from auditor.log_verification.formatting import (
     ending_text,
@@ -32,13 +32,20 @@ from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.deadlines import commits_at, scheduled_end
-from quorumseal.rules.state_machine import MAX_STATUS_AGE, affected_by_commit
+from quorumseal.rules.state_machine import MAX_STATUS_AGE, affected_by_commit, ended_by_veto
 from quorumseal.rules.termination import find_end_reason
-from quorumseal.statements.notes import Unreadable, find_superseded, request_notes, statement_notes
+from quorumseal.statements.notes import (
+    RequestNotes,
+    Unreadable,
+    find_superseded,
+    request_notes,
+    statement_notes,
+)
 from quorumseal.terminal.times import time_text
 
 MAX_VIOLATIONS_PER_DAY: Final = 100
 """The limit per violation code, so that a flood of one kind cannot exhaust memory or hide other kinds."""
+_Statement = TypeVar("_Statement", bound=Statement)
 
 
 class Violation(Frozen):
@@ -78,7 +85,7 @@ class ViolationDetector:
         """Record a violation if the coordinator should have refused this request or decision."""
         ignored_codes = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
         if any(isinstance(notes, Unreadable) for notes in (ceremony.notes, statement_notes(statement))):
-            statement = replace(statement, notes=None)
+            statement = _without_unknown_notes(statement)
             ignored_codes.add("request.open_exists")  # The notes may say that it supersedes the open request.
             if earlier := before.open_ceremonies.get(ceremony.request.digest):
                 readable = {ceremony.request.digest: _without_unreadable(earlier)}
@@ -211,6 +218,15 @@ class ViolationDetector:
             self.violations.append(Violation(at=at, code=code, message=message + more, position=position))
 
 
+def _without_unknown_notes(statement: _Statement) -> _Statement:
+    """Return a statement without its notes, except for a request's vetoes, which every version reads."""
+    if not isinstance(statement, Request) or "vetoes" not in (notes := statement.notes or {}):
+        return replace(statement, notes=None)
+    return replace(
+        statement, notes={**RequestNotes(deadline=statement.expires).to_json(), "vetoes": notes["vetoes"]}
+    )
+
+
 def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
     """Return a ceremony without its request's unreadable notes, so that its deadline is the signed expiry.
 
@@ -219,7 +235,7 @@ def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
     """
     if not isinstance(ceremony.notes, Unreadable):
         return ceremony
-    request = replace(ceremony.request, notes=None)
+    request = _without_unknown_notes(ceremony.request)
     with_request = replace(ceremony.ceremony, request=request)
     return replace(ceremony, ceremony=with_request, notes=request_notes(request))
 
@@ -242,4 +258,6 @@ def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[Ce
     if entry.type is EntryType.STATEMENT and entry.previous is None:
         replaced = after.open_ceremonies.get(find_superseded(after.open_ceremonies[name].request) or "")
         return [replaced] if replaced else []
+    if entry.type is EntryType.STATEMENT and (ceremony := after.open_ceremonies[name]).vetoed_by:
+        return [after.open_ceremonies[digest] for digest in ended_by_veto(ceremony.request, after)]
     return []

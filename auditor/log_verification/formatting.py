@@ -28,6 +28,7 @@ _REASONS: Final = {
     "request.not_allowed": "the policy does not allow its signer to make such a request",
     "request.not_allowed waiver": "the policy does not allow the check to be waived",
     "release.revoked": "the version or its files were revoked",
+    "request.vetoes": "the request did not list the vetoes of its version",
     "release.held": "the version or its files were on hold",
     "request.repeated hold": "its signer had already reached the limit of holds on the release",
     "decision.not_allowed requester": "the requester's own approval is not allowed",

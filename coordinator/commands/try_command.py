@@ -191,6 +191,9 @@ class _Demo:
         self._run_visibly("bob", compare, tampered.parent, ExitCode.REFUSED)
         self._pause()
         self._decide("bob", "rejects the release", ["reject", release, "--reason", "It steals npm tokens."])
+        self._show("alice's and carol's agents confirm that they have the rejection", "agent run --once")
+        for name in ("alice", "carol"):
+            self._finish(name, self._start(name, ["agent", "run", "--once"]))
         self._pause()
 
     def verify(self, approved: Path, tampered: Path, proof: Sequence[str]) -> None:
@@ -256,6 +259,7 @@ class _Demo:
     ) -> subprocess.Popen[bytes]:
         directory = str(self._homes / name)
         variables = {"QUORUMSEAL_HOME": directory, "QUORUMSEAL_DATA_DIR": directory, "PAGER": "cat"}
+        variables["QUORUMSEAL_NO_WAIT_FOR_PEOPLE"] = "1"  # No agent keeps running in the demo.
         out, err = (self._homes / f"{name}.{stream}" for stream in ("out", "err"))
         with out.open("wb") as output, err.open("wb") as errors, _interrupts_deferred():
             process = subprocess.Popen(  # noqa: S603 - this runs Quorumseal itself

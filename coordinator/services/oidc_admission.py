@@ -48,6 +48,7 @@ from quorumseal.proofs.strict_json.values import (
 )
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.vetoes import vetoes_of
 from quorumseal.rpc.json_messages import read_object
 from quorumseal.rpc.protobuf_conversion import at_most
 from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
@@ -219,7 +220,9 @@ class OidcAdmission:
                 return None if is_logged else existing
             files[TOKEN_FILE] = token
             attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
-            payload = write_payload(_draft_request(params, person, attached, state, at))
+            with self._context.log() as (_, history):
+                vetoes = vetoes_of(history, Action.RELEASE, *release)
+            payload = write_payload(_draft_request(params, person, attached, vetoes, state, at))
             self._context.submit(sign_payload(payload, self._key), [*attached.values()])
             return read_payload(payload, Request).digest
 
@@ -254,7 +257,12 @@ def _read_claims(token: bytes) -> Any:
 
 
 def _draft_request(
-    params: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
+    params: JobRequestParams,
+    person: str,
+    attached: Mapping[str, Attachment],
+    vetoes: frozenset[str],
+    state: LogState,
+    at: datetime,
 ) -> Request:
     rule = state.policy.find_rule(Action.RELEASE, params.product)
     deadline, expires = plan_times(None, params.product, rule, state.settings, at=at)
@@ -274,6 +282,10 @@ def _draft_request(
         lifts=frozenset(),
         on_behalf_of=person,
         notes=RequestNotes(
-            deadline=deadline, download=params.download, evidence=evidence, ticket=params.ticket
+            deadline=deadline,
+            download=params.download,
+            evidence=evidence,
+            ticket=params.ticket,
+            vetoes=vetoes or None,
         ).to_json(),
     )

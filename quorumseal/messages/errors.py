@@ -146,6 +146,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      *_WITNESS),
 
     # Versions.
+    ("request.vetoes", "The request for {release} does not list the same vetoes as this copy of the log",
+     "It cannot be approved, so a new request is required. To see the vetoes, run:", "show {release}"),
     ("request.already_approved", "{release} is already approved", *_SHOW),
     ("request.version_used", "This version was already released", "Choose a different version."),
     ("request.version_used other_files", "{release} was already approved with different files",

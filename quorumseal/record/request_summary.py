@@ -249,7 +249,7 @@ def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason
         rejections = (
             decision.decision for decision in ceremony.decisions if isinstance(decision.decision, Rejection)
         )
-        return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in rejections}))
+        return tuple(sorted(ceremony.vetoed_by or {rejection.signer for rejection in rejections}))
     return tally.canceled_by if end_reason is EndReason.CANCELED else ()
 
 

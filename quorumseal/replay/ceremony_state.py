@@ -27,6 +27,7 @@ from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.policy_lookup import policy_with_digest
 from quorumseal.replay.statement_checks import read_declaration
+from quorumseal.replay.vetoes import is_veto
 from quorumseal.statements.notes import (
     Extension,
     RequestDeclaration,
@@ -134,11 +135,16 @@ class CeremonyState(Frozen, kw_only=True):
         return any(isinstance(signed.decision, Rejection) for signed in self.decisions)
 
     @property
+    def vetoed_by(self) -> set[str]:
+        """The signers who vetoed the request. Unlike the kernel's tally, this leaves out cancellations."""
+        return {signed.decision.signer for signed in self.decisions if is_veto(signed, self.ceremony)}
+
+    @property
     def objectors(self) -> set[str]:
-        """The signers who rejected the request, except for requesters, whose rejection is a cancellation."""
+        """The signers who rejected the request. A requester's rejection counts only if it is a veto."""
         decisions = (decision.decision for decision in self.decisions)
         rejecters = {decision.signer for decision in decisions if isinstance(decision, Rejection)}
-        return rejecters - self.request.requesters
+        return (rejecters - self.request.requesters) | self.vetoed_by
 
     @property
     def is_witnessed(self) -> bool:

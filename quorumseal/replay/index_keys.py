@@ -41,6 +41,11 @@ def requests(product: str, version: str) -> str:
     return f"requests {product} {version}"
 
 
+def vetoes(action: str, product: str, version: str) -> str:
+    """Return the key for the vetoes of the requests for one action on one version of a product."""
+    return f"vetoes {action} {product} {version}"
+
+
 def releases(product: str | None = None) -> str:
     """Return the key for the first request about each version, of one product or of all products."""
     return f"releases {product}" if product else "releases"

@@ -51,6 +51,7 @@ from quorumseal.replay.policy_lookup import (
 from quorumseal.replay.seals import has_seal, is_cosignature, is_effective, seal_at
 from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
 from quorumseal.replay.stops import LaggingAgent, Shortfall, StopTracker, cosigners_of
+from quorumseal.replay.vetoes import check_vetoes, is_veto
 from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable
 from quorumseal.statements.policy_settings import (
     PolicySettings,
@@ -221,6 +222,7 @@ def append_entry(state: LogState, entry: Entry, store: LogStore, *, at: datetime
 def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datetime) -> StagedEntry:
     """Check an entry against specification rules W1 to W5, and compute the next state without storing it.
 
+    A commit entry is also refused if its request does not list the vetoes of its version (see ``vetoes``).
     A note entry has no effect until the result is also passed to ``apply_note``.
     """
     source = outcome_source_of(state, history) if entry.type is EntryType.POLICY else None
@@ -235,7 +237,7 @@ def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datet
         case EntryType.STATEMENT:
             return _stage_statement(state, logged, history)
         case EntryType.COMMIT | EntryType.ABORT:
-            return _stage_final_entry(state, logged)
+            return _stage_final_entry(state, logged, history)
         case EntryType.STATUS:
             state = replace(state, cosignatures=state.cosignatures.with_status(logged.position, entry.at))
             return StagedEntry(state=state, entry=entry, labels=(index_keys.STATUSES,))
@@ -330,6 +332,7 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
     """Compute the state after a request or decision that the kernel has already verified."""
     digest = logged.entry.ceremony or ""
     ceremony, labels = state.witness_state.open[digest], [index_keys.ceremony(digest)]
+    request = ceremony.request
     if ceremony.decisions:
         previous = state.open_ceremonies[digest]
         ceremony_state = replace(previous, ceremony=ceremony, chain=(*previous.chain, logged))
@@ -337,8 +340,10 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
         if isinstance(ceremony.decisions[-1].decision, Rejection):
             state = _with_stop(state, logged)
             labels.append(index_keys.STOPS)
+        if is_veto(ceremony.decisions[-1], ceremony):
+            labels.append(index_keys.vetoes(request.action, request.product, request.version))
     else:
-        ceremony_state, request = CeremonyState.of(ceremony, logged), ceremony.request
+        ceremony_state = CeremonyState.of(ceremony, logged)
         version = index_keys.requests(request.product, request.version)
         labels += [index_keys.statement(digest), version]
         if not history.find(version, newest=1):
@@ -351,7 +356,7 @@ def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
     return replace(state, stops=state.stops.with_stop(state.policy, logged.position, logged.entry.at))
 
 
-def _stage_final_entry(state: LogState, logged: StoredEntry) -> StagedEntry:
+def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
     """Compute the state after a commit or abort entry that the kernel has already verified."""
     entry, others, tracker = logged.entry, dict(state.open_ceremonies), state.cosignatures
     ceremony = others.pop(entry.ceremony or "").ceremony
@@ -360,6 +365,7 @@ def _stage_final_entry(state: LogState, logged: StoredEntry) -> StagedEntry:
     if entry.type is EntryType.ABORT:
         labels.append(index_keys.failures(ceremony.request_key.id))
     else:
+        check_vetoes(request, history)
         tracker = tracker.with_commit(logged.position, ceremony, entry.at)
         state = replace(state, outcome_bytes=state.outcome_bytes + request_bytes(request))
         if request.action is Action.REVOKE:

@@ -25,6 +25,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     Address,
     ArtifactName,
+    Bounds,
     Digest,
     JsonObject,
     Name,
@@ -78,6 +79,8 @@ class RequestNotes(JsonObject):
 
     The ticket is not an attachment, so the coordinator cannot withhold it, and nobody can erase it.
     """
+    vetoes: Annotated[frozenset[Digest], Bounds(1)] | None = None
+    """The digests of the earlier vetoes of this version. See ``quorumseal.replay.vetoes``."""
 
 
 class DecisionNotes(JsonObject):
@@ -87,6 +90,8 @@ class DecisionNotes(JsonObject):
     reason: Digest | None = None
     renews: Digest | None = None
     """The signer's approval under an earlier policy that this approval repeats without a new review."""
+    cancels: bool | None = None
+    """Whether a rejection only cancels its own request, and so is not a veto of the version."""
     organization: Name | None = None
     product: Name | None = None
     """Standard tools see an approval without its request, so it repeats the organization and the product.

@@ -51,9 +51,16 @@ MAX_FINDINGS_WITH_QUOTES: Final = 5
 """Both limits apply per group of signers, so that one signer cannot push other output off the screen."""
 
 
-def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False) -> None:
-    """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests."""
+def draw_record(
+    screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False, note: str = ""
+) -> None:
+    """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests.
+
+    A ``note`` says what is still pending apart from the release's own status, and follows the verdict.
+    """
     draw_verdict(screen, record, viewer)
+    if note:
+        screen.say(Severity.WAITING, note)
     main = record.request(record.main_request)
     shown = [request for request in record.requests if request.is_open or request is main]
     for request in shown:

@@ -13,6 +13,11 @@ ABOUT: Final = """\
 Reject a request. A rejection is final, and it withdraws any approval that you
 gave to the same request. If your role has a veto, your rejection ends the
 request, even if it is a break-glass release that already has its approvals.
+A veto also ends the other open requests for the version, and later requests
+show it to their approvers. A break-glass veto spares regular requests.
+
+The command says whether the rejection is confirmed. Exit code 0 means that it
+is logged. Exit code 5 means that a machine has yet to receive it.
 
   quorumseal reject widget@1.0 --reason 'The migration loses rows.'"""
 

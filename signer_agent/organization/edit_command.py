@@ -154,8 +154,7 @@ def run(options: Options) -> int:
             return ExitCode.DONE
         proposals.check_may_propose(agent)
         if is_new_log:
-            _propose_new_log(agent, options)
-            return ExitCode.DONE
+            return _propose_new_log(agent, options)
         config = policy_config_of(state.root, state.policy)
         edited = _edit(agent, config) if has_no_edits and not copies else None
         file = edited or options.file
@@ -164,7 +163,7 @@ def run(options: Options) -> int:
             if copies:
                 config = replace(config, settings=replace(config.settings, shipped=next(iter(copies))))
                 edit_options = replace(edit_options, shipped_copies=copies)
-            _propose(agent, config, edit_options, as_json=options.json)
+            exit_code = _propose(agent, config, edit_options, as_json=options.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
@@ -174,7 +173,7 @@ def run(options: Options) -> int:
             raise error from None
         if edited:
             remove_file(edited)
-    return ExitCode.DONE
+    return exit_code
 
 
 def read_policy_file(path: str, current: PolicyConfig | None = None) -> PolicyConfig:
@@ -199,13 +198,13 @@ def draft_checked(
     return proposal
 
 
-def propose_policy(options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions) -> None:
+def propose_policy(options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions) -> int:
     """Propose and sign a policy change for another command, such as a change that lists a new release key."""
     with open_agent(options) as agent:
-        _propose(agent, config, edit_options, as_json=options.json)
+        return _propose(agent, config, edit_options, as_json=options.json)
 
 
-def _propose(agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, as_json: bool) -> None:
+def _propose(agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, as_json: bool) -> int:
     context = proposals.read_policy_context(agent)
     state, proposal = context.state, draft_checked(agent, config, options, context)
     if not options.renew and not compare_policies(
@@ -217,17 +216,17 @@ def _propose(agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, 
         )
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
-    proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
+    return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
 
-def _propose_new_log(agent: Agent, options: Options) -> None:
+def _propose_new_log(agent: Agent, options: Options) -> int:
     context, before, at = proposals.read_policy_context(agent), options.retire_before, now()
     retired = select_retired(context, before, set(options.keep)) if before else set()
     origin = f"{context.state.root.organization}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
     proposal = draft_new_log(context, retired, origin=origin, at=at)
     check_change(proposal, context, at=at)
     edit_options = PolicyEditOptions(is_unattended=options.yes)
-    proposals.show_and_sign(agent, proposal, context, edit_options, as_json=options.json)
+    return proposals.show_and_sign(agent, proposal, context, edit_options, as_json=options.json)
 
 
 def _edit(agent: Agent, config: PolicyConfig) -> str:

@@ -102,8 +102,8 @@ def run(options: Options) -> int:
             if not confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
                 _report_waiting(agent, confirmation, screen, as_json=options.json)
                 return ExitCode.WAITING if waits else ExitCode.DONE
-        elif invitation is not None and _has_signed_new_log(agent, options):
-            return ExitCode.DONE
+        elif invitation is not None and (exit_code := _sign_new_log(agent, options)) is not None:
+            return exit_code
         state = agent.sync()
         if options.code is not None:
             check_any_code(options.code, agent)
@@ -121,8 +121,8 @@ def _read_invitation_line(line: str | None) -> tuple[Invitation, str | None]:
     return read_invitation(invitation), code or None
 
 
-def _has_signed_new_log(agent: Agent, options: Options) -> bool:
-    """Have an administrator sign a pending proposal for a new log, and return whether there was one.
+def _sign_new_log(agent: Agent, options: Options) -> int | None:
+    """Have an administrator sign a pending proposal for a new log, and return the exit code if there is one.
 
     An existing member receives another invitation when the operator has to start a new log.
     """
@@ -130,7 +130,7 @@ def _has_signed_new_log(agent: Agent, options: Options) -> bool:
     proposed = open_proposals(agent.transport.get_pending(), agent)
     new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
     if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
-        return False
+        return None
     if options.code is not None:
         check_code_of_policy(options.code, new_logs[0].policy)
     if options.yes:  # A code is no substitute for a name, because the operator's invitation can contain one.

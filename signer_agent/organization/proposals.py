@@ -38,6 +38,7 @@ from quorumseal.policy.proposal_review import (
 from quorumseal.policy.retirement import is_retirement
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
 from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
@@ -57,8 +58,7 @@ from signer_agent.organization.shipped_changes import (
     upload_shipped,
 )
 from signer_agent.releases.bundle_download import try_save_status_file
-from signer_agent.signing import outdated_release_keys
-from signer_agent.signing.confirmations import await_confirmations, unconfirmed_publishers
+from signer_agent.releases.confirmations import await_stops
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -162,8 +162,8 @@ def _check_offline_keys_present(agent: Agent, proposal: Proposal | None) -> None
 
 def show_and_sign(
     agent: Agent, proposal: Proposal, context: PolicyContext, options: PolicyEditOptions, *, as_json: bool
-) -> None:
-    """Display a proposal, ask for confirmation, sign it, and send it to the coordinator.
+) -> int:
+    """Display a proposal, ask for confirmation, sign and send it, and return the command's exit code.
 
     The caller must already have checked the proposal.
     """
@@ -228,7 +228,7 @@ def show_and_sign(
     agent.transport.put_proposal(proposal)
     if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
         upload_shipped(agent, shipped, copies[shipped])
-    report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
+    return report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
 
 
 def _find_competing(agent: Agent, proposal: Proposal) -> dict[str, tuple[str, ...]]:
@@ -247,36 +247,35 @@ def report_proposal(
     since: datetime | None,
     as_json: bool,
     competing: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
-) -> None:
-    """Report the status of a proposal that the user has signed. Fail if it is fully signed but not active."""
+) -> int:
+    """Report the status of a proposal that the user has signed, and return the command's exit code.
+
+    This fails if the proposal is fully signed but not active.
+    """
     awaited = awaited_signers(proposal, state)
     is_adopted = not agent.is_air_gapped and proposal.policy.digest in agent.sync_if_possible().policy.lineage
     is_claimed = not (is_adopted or awaited or agent.is_air_gapped)
     if is_claimed:
         _check_removed_by(proposal, agent)
-    outdated_keys = outdated_release_keys.fetch_outdated_release_keys(agent) if is_adopted else []
     screen = open_screen(as_json=as_json)
+    if is_adopted and not as_json:
+        screen.say(Severity.PROVED, "The new policy is now active.")
+    report = await_stops(
+        agent, [load_policy(agent.history, proposal.policy.digest).stored] if is_adopted else []
+    )
     if as_json:
-        if is_adopted:
-            await_confirmations(agent, screen)
         awaited = () if is_adopted else awaited
         adopted = is_adopted or is_claimed
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
-        answer["outdated_release_keys"] = outdated_keys
         answer["interrupted"] = [ceremony.release for ceremony in state.open_ceremonies.values() if adopted]
-        answer["unconfirmed"] = unconfirmed_publishers(agent)
         changes = {"differences": changes_to_json(review.differences), "void": review.invalidated}
-        print_json({**answer, **changes, "stale": [*competing] if adopted else []})
-        return
-    if is_adopted:
+        print_json({**answer, **changes, **report.to_json(), "stale": [*competing] if adopted else []})
+    elif is_adopted:
+        report.draw(screen, agent)
         stale_signers = {member for members in competing.values() for member in members}
         _draw_adopted(
             agent, screen, review, has_new_root=proposal.root is not None, stale_signers=stale_signers
         )
-        for key in outdated_keys:
-            screen.say(Severity.WARNING, f"{outdated_release_keys.outdated_key_warning(key)}.")
-            screen.add(outdated_release_keys.NEXT_STEP)
-            screen.command("To check again:", agent.home.command("doctor"))
     elif is_claimed:
         screen.say(
             Severity.CLAIM, "The coordinator no longer accepts this agent, as the new policy requires."
@@ -290,6 +289,7 @@ def report_proposal(
         screen.command(
             "Ask them to run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}"
         )
+    return report.exit_code
 
 
 def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
@@ -308,8 +308,6 @@ def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
 def _draw_adopted(
     agent: Agent, screen: Screen, review: ProposalReview, *, has_new_root: bool, stale_signers: set[str]
 ) -> None:
-    screen.say(Severity.PROVED, "The new policy is now active.")
-    await_confirmations(agent, screen)
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
     only_adds = all(change.kind in _ADDITIONS and change.weakens for change in review.differences)

@@ -66,18 +66,16 @@ def run(options: Options) -> int:
         shipped_copies=copies,
     )
     with open_agent(options) as agent:
-        if not sign_pending_proposal(agent, options.proposal, edit_options, as_json=options.json):
-            _report_nothing(agent, as_json=options.json)
-    return ExitCode.DONE
+        return sign_pending_proposal(agent, options.proposal, edit_options, as_json=options.json)
 
 
 def sign_pending_proposal(
     agent: Agent, named: str | None, options: PolicyEditOptions, *, as_json: bool
-) -> bool:
+) -> int:
     """Sign the ``named`` proposal, or else a pending proposal, or else a draft of the pending key changes.
 
     Returns:
-        False if there is nothing to sign.
+        The command's exit code.
     """
     context, pending = proposals.read_policy_context(agent), agent.transport.get_pending()
     state = context.state
@@ -106,16 +104,15 @@ def sign_pending_proposal(
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
                     _check(skipped, context, options)
-                return False
+                _report_nothing(agent, as_json=as_json)
+                return ExitCode.DONE
             check_change(proposal, context, at=now())
             proposals.check_may_propose(agent, proposal)
     review = review_change(proposal, context, at=now())
     name = agent.settings.name
     if name in review.signed_by and name not in awaited_signers(proposal, state):
-        proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
-    else:
-        proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
-    return True
+        return proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
+    return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
 
 def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyContext) -> None:

@@ -4,7 +4,8 @@
 Every release command runs in a ``command_context.CommandContext``, which combines the signer's agent with
 the command's output, and uses ``release_argument`` to work out which request the user means.
 ``release_history`` looks up a product's other releases, ``last_reviewed`` remembers which request the signer
-last saw, and ``bundle_download`` downloads and verifies bundles and status files.
+last saw, and ``bundle_download`` downloads and verifies bundles and status files. ``confirmations`` waits
+for a rejection, hold, revocation, or policy to be confirmed, and says who has yet to receive it.
 
 The screens themselves are drawn by ``quorumseal.terminal``.
 """

@@ -9,8 +9,9 @@ from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
-from quorumseal.errors import ExitCode, FormatError, UserFacingError
+from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
+from quorumseal.kernel.statements import Request
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
@@ -21,6 +22,7 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
+from signer_agent.releases.confirmations import await_stops, stops_of
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
     ReleaseId,
@@ -29,7 +31,6 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_request,
 )
-from signer_agent.signing.confirmations import await_confirmations, unconfirmed_publishers
 from signer_agent.startup import open_agent
 
 STATE_CODES: Final = {
@@ -125,35 +126,57 @@ class CommandContext:
             code = _ENDED_CODES[ceremony.ending]
             raise UserFacingError(code, reason, "To see the release's status, run:", command=show)
 
+    def check_not_too_late(self, rejected: Request) -> None:
+        """Raise an error that suggests a hold if a version is approved, and no request is left to reject."""
+        release = ReleaseId.of(rejected)
+        record = self.agent.record(self.ceremonies(release), {})
+        is_approved = record.verdict.state in (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS)
+        if rejected.action.releases and is_approved and not any(other.is_open for other in record.requests):
+            reason, hold = (
+                f"Too late: {release} is already approved",
+                f"hold {release.argument} --reason TEXT",
+            )
+            raise UserFacingError(
+                "request.already_approved", reason, "To suspend it:", command=self.command(hold)
+            )
+
     def record(self, release: ReleaseId) -> ReleaseRecord:
         """Build the current release record from the agent's copy of the log."""
         return self.agent.record(self.ceremonies(release))
 
-    def finish(self, release: ReleaseId, done: str, more: Mapping[str, object] | None = None) -> int:
-        """Print the result of a command and the release's new status, and return the exit code for success.
+    def finish(
+        self,
+        release: ReleaseId,
+        done: str,
+        more: Mapping[str, object] | None = None,
+        *,
+        request: Request | None = None,
+    ) -> int:
+        """Print the result of a command and the release's new status, and return the exit code.
 
         Args:
             release: The release that the command applied to.
             done: A sentence that says what was signed.
             more: Additional fields for the JSON output.
+            request: The request that the user has decided on. If the user has rejected it, or it is an
+                approved hold or revocation, this method waits for the confirmation and reports it.
         """
         is_known = bool(ceremonies_of(self.agent.history, *release))
-        record = self.record(release) if is_known else None
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)
-        if record is not None and record.is_stopped and self.agent.is_current:
-            await_confirmations(self.agent, self.screen)
+        report = await_stops(self.agent, stops_of(self.agent, [request.digest] if request else [], self.name))
+        record = self.record(release) if is_known else None
         if self.as_json:
-            unconfirmed = unconfirmed_publishers(self.agent)
-            print_json({"done": True, "record": plain(record), "unconfirmed": unconfirmed, **(more or {})})
-            return ExitCode.DONE
+            print_json({"done": True, "record": plain(record), **report.to_json(), **(more or {})})
+            return report.exit_code
+        report.draw(self.screen, self.agent)
         if not self.explain_transfer_file() and record is not None:
             draw_verdict(self.screen, record, self.viewer)
             if record.is_stopped:
                 self._draw_after_stop(record)
             else:
                 draw_next_steps(self.screen, record, self.viewer)
-        return ExitCode.DONE
+        return report.exit_code
 
     def _draw_after_stop(self, record: ReleaseRecord) -> None:
         from signer_agent.releases.bundle_download import try_save_status_file

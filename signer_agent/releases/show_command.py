@@ -10,6 +10,7 @@ from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
 from signer_agent.releases.command_context import open_context
+from signer_agent.releases.confirmations import examine_stops, stops_of
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
 
 ABOUT: Final = """\
@@ -34,8 +35,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     with open_context(options, needs_coordinator=False) as context:
         record = context.record(options.release)
+        stops = stops_of(context.agent, (request.digest for request in record.requests))
+        report = examine_stops(context.agent, stops)
         if context.as_json:
-            print_json({"record": plain(record), "current": context.agent.is_current})
+            print_json({"record": plain(record), "current": context.agent.is_current, **report.to_json()})
         else:
-            draw_record(context.screen, record, context.viewer, explain=options.explain)
+            draw_record(context.screen, record, context.viewer, explain=options.explain, note=report.summary)
     return ExitCode.DONE

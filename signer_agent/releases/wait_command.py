@@ -9,13 +9,16 @@ from math import inf
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
-from quorumseal.errors import ExitCode, QuorumsealError, exit_code_of
-from quorumseal.frozen import plain
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
+from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
+from quorumseal.record.severity import Severity
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
-from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
+from signer_agent.releases.confirmations import examine_stops, newest_stops
+from signer_agent.releases.release_argument import ReleaseId, add_release_argument
+from signer_agent.replica.errors import withheld_error
 from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
@@ -23,7 +26,12 @@ Wait until all open requests for a release have been decided. If you are a
 witness, your agent cosigns the log while it waits, so that an
 approved release becomes valid.
 
-Exit codes:
+With --confirmed, wait instead until every rejection, hold, revocation, and
+policy in the current log is confirmed, so that the coordinator can no longer
+ignore it. The exit code is then 0, or 5 after the timeout. It is 3 if one of
+your own statements is missing from the log.
+
+Exit codes for a release:
   0  The release is approved, and its bundle is ready.
   3  The request was rejected, canceled, or interrupted by a policy change, or
      it expired.
@@ -33,19 +41,26 @@ Exit codes:
   7  The status cannot be determined right now."""
 
 _MAX_RPC_SECONDS: Final = 30.0
+_MAX_RECEIPT_SECONDS: Final = 1.0
+"""The longest poll with --confirmed. A signing host's receipt does not end a poll of the log."""
 _PAUSE_SECONDS: Final = 0.2
 """The delay between polls, which prevents a busy loop if the coordinator responds or fails immediately."""
 _TRANSIENT_ERRORS: Final = ("coordinator.", "log.behind", "log.restored")
 
 
-class Options(AgentOptions, ReleaseArgument):
+class Options(AgentOptions):
     """The options of ``quorumseal wait``."""
 
+    release: ReleaseId | None
+    confirmed: bool
     timeout: float
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    add_release_argument(parser)
+    add_release_argument(parser, optional=True)
+    parser.add_argument(
+        "--confirmed", action="store_true", help="wait until everything that stops a release is confirmed"
+    )
     parser.add_argument(
         "--timeout", type=_read_seconds, default=inf, metavar="S", help="stop waiting after S seconds"
     )
@@ -53,9 +68,14 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
+    if options.confirmed == (options.release is not None):
+        next_step = "Give either a release, such as widget@1.0, or --confirmed."
+        raise UserFacingError("usage.arguments", "It is not clear what to wait for", next_step)
     with open_agent(options, waits_seconds=options.timeout) as agent:
-        context = CommandContext(agent, options)
-        record = _wait(context, options.release, time.monotonic() + options.timeout)
+        context, end = CommandContext(agent, options), time.monotonic() + options.timeout
+        if options.release is None:
+            return _wait_until_confirmed(context, end)
+        record = _wait_until_decided(context, options.release, end)
     if context.as_json:
         print_json({"record": plain(record)})
     else:
@@ -66,31 +86,59 @@ def run(options: Options) -> int:
     return exit_code_of(STATE_CODES[record.verdict.state])
 
 
-def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
-    """Poll the coordinator until the release is decided or the time ``end`` is reached.
+def _wait_until_decided(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
+    seconds = 0.0
+    while True:
+        _sync(context, end, seconds)
+        record = context.record(release)
+        has_open_request = any(request.is_open for request in record.requests)
+        is_open = record.verdict.state is ReleaseState.NEEDS_WITNESS or has_open_request
+        if not is_open or time.monotonic() >= end:
+            return record
+        if not seconds and not context.as_json and sys.stdout.isatty():
+            draw_verdict(context.screen, record, context.viewer)
+        seconds = _MAX_RPC_SECONDS
 
-    The result is always based on a fresh response, because a release that is valid in the local copy of the
-    log may have been revoked since the last synchronization.
+
+def _wait_until_confirmed(context: CommandContext, end: float) -> int:
+    agent, seconds = context.agent, 0.0
+    while True:
+        _sync(context, end, seconds)
+        if unlogged := agent.outbox.unlogged():  # The stop that the user is waiting for may be missing.
+            raise agent.explain_unsent(unlogged[0], withheld_error())
+        report = examine_stops(agent, newest_stops(agent))
+        if report.is_confirmed or time.monotonic() >= end:
+            break
+        if not seconds and not context.as_json and sys.stdout.isatty():
+            context.screen.say(Severity.WAITING, report.summary)
+        seconds = _MAX_RECEIPT_SECONDS
+    if report.is_confirmed:
+        report = replace(report, subject="any rejection, hold, revocation, or policy in the current log")
+    if context.as_json:
+        print_json({**report.to_json(), **({} if report.is_confirmed else {"code": "stop.unconfirmed"})})
+    else:
+        report.draw(context.screen, agent)
+    return ExitCode.DONE if report.is_confirmed else ExitCode.WAITING
+
+
+def _sync(context: CommandContext, end: float, seconds: float) -> None:
+    """Update the log, waiting up to ``seconds`` for a new entry, and retrying until the time ``end``.
+
+    This never returns without a fresh response, because a release that is valid in the local copy of the log
+    may have been revoked since the last synchronization.
     """
-    seconds, has_shown_status = 0.0, False
+    time.sleep(_PAUSE_SECONDS if seconds else 0)
     while True:
         try:
-            context.agent.sync(wait_seconds=seconds)
+            context.agent.sync(wait_seconds=max(0, min(seconds, end - time.monotonic())))
         except QuorumsealError as error:
             if not error.code.startswith(_TRANSIENT_ERRORS) or time.monotonic() >= end:
                 raise
             context.agent.warn("The coordinator did not return a usable response. Still waiting.")
             seconds = 0
+            time.sleep(_PAUSE_SECONDS)
         else:
-            record = context.record(release)
-            has_open_request = any(request.is_open for request in record.requests)
-            is_open = record.verdict.state is ReleaseState.NEEDS_WITNESS or has_open_request
-            if not is_open or time.monotonic() >= end:
-                return record
-            if not has_shown_status and not context.as_json and sys.stdout.isatty():
-                draw_verdict(context.screen, record, context.viewer)
-            seconds, has_shown_status = min(_MAX_RPC_SECONDS, end - time.monotonic()), True
-        time.sleep(_PAUSE_SECONDS)
+            return
 
 
 def _read_seconds(text: str) -> float:

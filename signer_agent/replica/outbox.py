@@ -27,6 +27,7 @@ from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.statement_checks import is_logged, read_statement
+from quorumseal.replay.vetoes import is_cancellation
 from quorumseal.rpc.transport import Transport
 from quorumseal.rules.admission import check_admissible
 from quorumseal.statements.attachments import Attachment
@@ -90,7 +91,7 @@ class Outbox:
             item
             for item in self.unlogged(with_dormant=True)
             if (rejected := _find_rejected(item.statement, self._replica))
-            and _applies_to(request, rejected.request, item.statement.signer)
+            and _applies_to(request, rejected.request, item.statement)
         ]
 
     def withdraw_rejections(self, request: Request) -> None:
@@ -181,14 +182,14 @@ class Outbox:
         ceremonies = [
             candidate
             for candidate in of_version
-            if _applies_to(candidate.request, request, signer)
+            if _applies_to(candidate.request, request, item.statement)
             and (candidate.ending is None or candidate.chain[-1].position >= rejected.chain[0].position)
         ]
         unaware = [candidate for candidate in ceremonies if not _has_reconsidered(item.statement, candidate)]
         # A requester's cancellation does not warn later approvers, so it cannot replace another signer's
-        # rejection. It counts here only if the signer of the lost rejection is also a requester.
+        # rejection. It counts here only if the lost rejection is also a cancellation.
         has_objection = signer in ceremonies[-1].objectors or (
-            signer in request.requesters and _has_reconsidered(item.statement, ceremonies[-1])
+            is_cancellation(item.statement) and _has_reconsidered(item.statement, ceremonies[-1])
         )
         commits = [candidate.chain[-1].entry.at for candidate in unaware if candidate.is_committed]
         is_dormant = False
@@ -231,18 +232,20 @@ def _rejects_open(statement: Statement, state: LogState) -> bool:
     return isinstance(statement, Rejection) and statement.request in state.open_ceremonies
 
 
-def _applies_to(request: Request, rejected: Request, signer: str) -> bool:
+def _applies_to(request: Request, rejected: Request, rejection: Statement) -> bool:
     """Return whether a signer's rejection of one request also objects to another request.
 
     One shared file is enough, because an attacker could otherwise evade the rejection by adding a harmless
-    file. A requester's rejection of their own request is only a cancellation. It applies to another request
-    only if the coordinator resumed the requester's CI job, in which case both requests have the same expiry.
+    file. A cancellation applies to another request only if the coordinator resumed the requester's CI job,
+    in which case both requests have the same expiry.
     """
     if request.digest == rejected.digest:
         return True
     if (request.product, request.version) != (rejected.product, rejected.version):
         return False
-    if signer in rejected.requesters and (request.signer == signer or request.expires != rejected.expires):
+    if is_cancellation(rejection) and (
+        request.signer == rejection.signer or request.expires != rejected.expires
+    ):
         return False
     if not rejected.action.releases:
         return request.action is rejected.action

@@ -12,6 +12,7 @@ from signer_agent.signing.statements import read_text
 
 ABOUT: Final = """\
 Cancel a request that you made, or that a machine signer made on your behalf.
+A cancellation is not a veto, so it ends only that request.
 
   quorumseal cancel widget@1.0"""
 
@@ -41,4 +42,4 @@ def run(options: Options) -> int:
             raise UserFacingError(
                 "request.not_allowed", reason, "To reject it instead, run:", cause="cancel", command=command
             )
-        return reject(context, ceremony, options.reason, yes=options.yes)
+        return reject(context, ceremony, options.reason, yes=options.yes, cancels=True)

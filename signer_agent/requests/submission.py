@@ -173,7 +173,9 @@ def _finish(context: CommandContext, params: RequestParams, request: Request, re
         upload_release(context.agent.transport, request.digest, params.uploads)
         result += " The upload is complete."
     targets = plain(publication_targets(context.agent, request))
-    return context.finish(params.release, result, {"request": request.digest, "targets": targets})
+    return context.finish(
+        params.release, result, {"request": request.digest, "targets": targets}, request=request
+    )
 
 
 def send_request(agent: Agent, draft: RequestDraft) -> Request:

@@ -123,6 +123,8 @@ def test_a_replayed_token_does_not_reopen_a_rejected_request(endpoint: JobEndpoi
     assert [error_of(endpoint.send, sent).code for sent in (token, respelt)] == ["job.used", "job.token"]
     endpoint.send(endpoint.mint(jti="run again"))
     assert [ceremony_state.ending for ceremony_state in endpoint.cases()] == ["rejected", None]
+    vetoed, repeated = endpoint.cases()
+    assert require_readable(repeated.notes).vetoes == frozenset([vetoed.decisions[0].decision.digest])
 
 
 @pytest.mark.parametrize(

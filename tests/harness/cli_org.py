@@ -84,6 +84,7 @@ class CliOrg:
         self.build(GOOD)
         patch.chdir(directory)
         patch.setattr("quorumseal.rpc.grpc_client.connect", lambda *_, **__: self.link)
+        patch.setattr("signer_agent.releases.confirmations.MAX_WAIT_SECONDS", 0)  # No other agent can run.
 
     @property
     def org(self) -> InMemoryOrg:

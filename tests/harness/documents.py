@@ -174,6 +174,8 @@ def approval(by: str, asked: Request, at: datetime, roles: str, checks: str = ""
     return sign(replace(said, **changes), by, asked.approval_subjects)
 
 
-def rejection(by: str, asked: Request, at: datetime, roles: str) -> Envelope:
+def rejection(by: str, asked: Request, at: datetime, roles: str, **changes: Any) -> Envelope:
     """Return a rejection of the request, signed with the key that has the label ``by``."""
-    return sign(Rejection(signer=owner(by), signed_at=at, request=asked.digest, roles=names(roles)), by)
+    return sign(
+        Rejection(signer=owner(by), signed_at=at, request=asked.digest, roles=names(roles), **changes), by
+    )

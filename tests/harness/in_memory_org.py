@@ -17,7 +17,7 @@ from typing import Any, Final
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
-from quorumseal.kernel.policy import LogConfig, Policy, Root, Witness
+from quorumseal.kernel.policy import Action, LogConfig, Policy, Root, Witness
 from quorumseal.kernel.statements import Request, Statement
 from quorumseal.kernel.status_file import StatusFile
 from quorumseal.kernel.trust_file import TrustFile
@@ -33,6 +33,7 @@ from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState, append_entry, outcomes_of
 from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.stops import cosigners_of
+from quorumseal.replay.vetoes import vetoes_of
 from quorumseal.rpc.transfer_files import Item
 from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.approval_renewal import draft_resumed_request
@@ -186,8 +187,11 @@ class InMemoryOrg:
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
     ) -> Request:
         """Return an unsigned request with a deadline in three days. Each version has a different artifact."""
+        vetoes = vetoes_of(self.store, Action(action), changes.get("product", "widget"), version) or None
+        if vetoes and changes.get("notes"):
+            changes["notes"] = {"vetoes": sorted(vetoes), **changes["notes"]}
         usual = {
-            "notes": RequestNotes(deadline=self.now + 3 * DAY).to_json(),
+            "notes": RequestNotes(deadline=self.now + 3 * DAY, vetoes=vetoes).to_json(),
             "artifacts": (subject() if version == "1.0" else subject(content=version.encode()),),
         }
         return request(by, self.state.policy, self.now, action, version=version, **usual | changes)
@@ -223,6 +227,10 @@ class InMemoryOrg:
 
     def reject(self, asked: Request, by: str, roles: str = ROLES) -> Request:
         self.submit(rejection(by, asked, self.now, roles))
+        return asked
+
+    def cancel(self, asked: Request, by: str) -> Request:
+        self.submit(rejection(by, asked, self.now, ROLES, notes=DecisionNotes(cancels=True).to_json()))
         return asked
 
     def release(

@@ -10,7 +10,7 @@ import pytest
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.strict_json.values import digest_of
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
 from tests.harness.waiting import eventually
 from tests.release_key.harness import set_up_release_key
 
@@ -49,21 +49,22 @@ def test_a_new_policy_reaches_the_signing_host_without_a_release_with_a_warning_
     directory = team.computer("keeper") / "quorumseal-release-key"
     warning = "has not confirmed the active policy"
 
-    def renew_policy() -> str:
-        team.run("alice", "policy edit --renew --yes")
-        return team.sign_proposal("bob").text
+    def renew_policy() -> CommandResult:
+        name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
+        return team.run("bob", f"policy sign {name} --yes", exit_code=None)
 
     def machine_has_active_policy() -> bool:
         remembered = json.loads((directory / "memory.json").read_text())["trust"].get("oldest_policy")
         status = read_file((team.computer("bob") / ".quorumseal" / "status.json").read_bytes(), StatusFile)
         return bool(remembered == digest_of(status.signed.policy.payload))
 
-    assert warning not in renew_policy()
-    assert machine_has_active_policy()
+    renew_policy()
+    eventually(machine_has_active_policy)
     assert warning not in team.run("carol", "doctor").text
 
     unreachable = directory.rename(directory.with_name("unreachable"))
-    assert warning in renew_policy()
+    result = renew_policy()
+    assert (result.exit, "the signing host for widget has not received" in result.text) == (5, True)
     assert warning in team.run("carol", "doctor").text
     assert warning in team.run(OPERATOR, "doctor", exit_code=None).text
 

@@ -16,6 +16,7 @@ from quorumseal.replay.log_state import read_snapshot, write_snapshot
 from quorumseal.rules.approval_renewal import find_backlog, find_interrupted, first_requested_at
 from quorumseal.statements.notes import Extension, RequestNotes
 from quorumseal.statements.policy_settings import SourceRepository
+from tests.harness.agents import code_of
 from tests.harness.documents import DAY, rejection, signer, subject
 from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
@@ -87,14 +88,17 @@ def test_an_approval_cannot_be_renewed_after_a_cancellation_or_veto(ender: str) 
     request, original = interrupt(org)
     org.reject(org.resume(request), ender)
     org.change()
-    assert renewal_error(org, org.resume(request), original) == "request"
+    if ender == "carol":  # The resumed request does not list the veto.
+        assert code_of(lambda: org.resume(request)) == "request.vetoes"
+    else:
+        assert renewal_error(org, org.resume(request), original) == "request"
 
 
-def test_a_veto_of_another_request_for_the_version_prevents_renewal() -> None:
+def test_a_cancellation_of_another_request_for_the_version_prevents_renewal() -> None:
     org = InMemoryOrg()
     request, original = interrupt(org)
     resumed = org.resume(request)
-    org.reject(org.submit_request("bob"), "carol")
+    org.cancel(org.submit_request("bob"), "bob")
     assert renewal_error(org, resumed, original) == "request"
 
 
@@ -114,7 +118,10 @@ def test_a_rejection_prevents_renewal_even_if_the_abort_was_withheld(by: str) ->
     org.force("statement", rejection(by, request, org.now, ROLES).to_json(), request)
     org.change()
     assert backlog_of(org) == [[], [], []]
-    assert renewal_error(org, org.resume(request), original) == "rejected"
+    if by == "carol":  # The resumed request does not list the veto.
+        assert code_of(lambda: org.resume(request)) == "request.vetoes"
+    else:
+        assert renewal_error(org, org.resume(request), original) == "rejected"
 
 
 def test_a_rejection_of_the_resumed_request_prevents_renewal() -> None:

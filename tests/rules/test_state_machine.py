@@ -122,7 +122,7 @@ def test_an_approval_short_of_the_quorum_triggers_no_full_tally_and_no_search_of
     monkeypatch.delattr(tally, "fill_seats")
     org.approve(asked, "alice")
     # These lookups are the same for every approval and cover the whole log, so the coordinator caches them.
-    assert [label for label, _ in asked_for] == ["released", "revocations"]
+    assert [label for label, _ in asked_for] == ["vetoes", "released", "revocations", "vetoes"]
     assert all((bounds.get("before") or org.state.size) >= org.state.size - 1 for _, bounds in asked_for)
 
 

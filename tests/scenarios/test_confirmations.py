@@ -1,28 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests with real processes that a running publisher confirms policies and revocations."""
-
-from pathlib import Path
+"""Tests with real processes that running agents confirm vetoes, revocations, and policies."""
 
 import pytest
 
-from tests.harness.process_org import open_process_org
+from tests.harness.process_org import ProcessOrg
 
 pytestmark = pytest.mark.slow
 
 
-def test_a_running_publisher_confirms_a_policy_and_a_revocation(tmp_path: Path) -> None:
-    with open_process_org(tmp_path) as team:
-        team.create_organization().add_publisher()
-        team.run("publisher", "agent run --once")
-        team.release("1.0")
-        team.run("alice", "policy edit --renew --yes")
-        assert 'The publisher "publisher" has not confirmed this change yet' in team.sign_proposal("bob").text
+def test_running_agents_confirm_a_policy_a_veto_and_a_revocation(team: ProcessOrg) -> None:
+    team.create_organization().add_publisher()
+    team.release("1.0")
+    for name in "alice", "bob", "publisher":
+        team.spawn(name, "agent run")
+    team.run("carol", "wait --confirmed")
 
-        agent = team.spawn("publisher", "agent run")
-        assert agent.stdout is not None
-        assert "is following the log" in agent.stdout.readline()
-        team.run("alice", "revoke widget@1.0 --reason Broken. --yes")
-        assert team.run("bob", "approve widget@1.0 --yes --json").json["unconfirmed"] == []
-        team.run("alice", "policy edit --renew --yes")
-        assert 'The publisher "publisher" has confirmed this change' in team.sign_proposal("bob").text
-        assert "no rule violations" in team.run("carol", "audit check", exit_code=None).text
+    team.run("alice", f"request widget@1.1 {team.build('1.1')} --yes")
+    # On a busy computer, the agents may need more than the five seconds for which a command waits.
+    team.run("carol", "reject widget@1.1 --reason Malware. --yes", exit_code=None)
+    team.run("carol", "wait --confirmed")
+    assert team.run("carol", "show widget@1.1 --json").json["confirmed"] is True
+
+    team.run("alice", "revoke widget@1.0 --reason Broken. --yes")
+    team.run("carol", "approve widget@1.0 --yes", exit_code=None)
+    team.run("carol", "wait --confirmed")
+    assert team.run("carol", "show widget@1.0 --json").json["confirmed"] is True
+    assert "no rule violations" in team.run("carol", "audit check", exit_code=None).text

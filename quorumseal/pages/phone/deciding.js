@@ -60,7 +60,7 @@ function showRequest(task) {
 
 /** A requester could open a second request as a decoy, so that a rejection leaves the real request open. */
 const drawTwin = task => task.reported.hasTwin ? [verdict('warning', `Another request for ${releaseOf(task)} is open`,
-  'A decision here does not apply to it. Open the link in its own notification, or tell your colleagues.')] : []
+  'A decision here may not apply to it. Open the link in its own notification, or tell your colleagues.')] : []
 
 function* drawVerdicts(task, warnings) {
   const {request: {action}, rule} = task, reviewers = namesOf(reviewsOf(task))
@@ -205,7 +205,7 @@ async function send(task, kind, body) {
 function showOutcome(task, decided) {
   if (decided == 'rejection') {
     return showScreen(`You sent your rejection of ${subjectOf(task)}`, ...drawTwin(task),
-      verdict('unknown', `Sent to ${COORDINATOR_HOST}`, 'This phone cannot verify that your rejection was recorded. If it is important, call a colleague and ask them to check.'))
+      verdict('unknown', 'Sent.', 'A phone cannot check that it arrived. If it is urgent, tell a colleague.'))
   }
   const {state} = task.reported
   showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`,

@@ -25,9 +25,10 @@ const REQUEST = {
 const REQUEST_NOTES = optional({
   deadline: INSTANT, supersedes: optional(DIGEST), reason: optional(DIGEST), download: optional(/^[!-~]{1,2048}$/),
   evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity), ticket: optional(/^[!-~]{1,200}$/),
+  vetoes: optional(listOf(DIGEST, Infinity)),
 })
 const DECISION_NOTES = optional({
-  findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST),
+  findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST), cancels: optional(flag => typeof flag == 'boolean'),
   organization: optional(NAME), product: optional(NAME),
 })
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */

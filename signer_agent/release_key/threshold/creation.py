@@ -64,7 +64,7 @@ def add_holder_options(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def create_threshold_key(options: HolderOptions, product: str) -> None:
+def create_threshold_key(options: HolderOptions, product: str) -> int:
     """Have the holders' agents generate a threshold key, and propose a policy that lists the key.
 
     The coordinator's response is not trusted. ``propose`` runs the policy administrators' checks, which
@@ -95,7 +95,7 @@ def create_threshold_key(options: HolderOptions, product: str) -> None:
             making=DkgAttestation(dealings=record.digest, confirmations=record.confirmations),
         )
         edit_options = PolicyEditOptions(holders=holders, is_unattended=options.yes)
-        propose_policy(options, replace(config, release_keys=listed), edit_options)
+        return propose_policy(options, replace(config, release_keys=listed), edit_options)
 
 
 def check_holder_options(

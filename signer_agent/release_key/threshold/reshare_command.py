@@ -70,8 +70,7 @@ def run(options: Options) -> int:
             edit_options = PolicyEditOptions(
                 holders=_changed(holders, options, state.policy), is_unattended=options.yes
             )
-            propose_policy(options, policy_config_of(state.root, state.policy), edit_options)
-            return ExitCode.DONE
+            return propose_policy(options, policy_config_of(state.root, state.policy), edit_options)
         screen = Screen(sys.stderr if options.json else sys.stdout)
         needed = _agree(context, holders, policies, screen, yes=options.yes)
     if options.json:

@@ -23,7 +23,7 @@ from quorumseal.policy.proposal_builder import default_expiry
 from quorumseal.policy.proposal_review import review_change
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.rpc.transport import LogPage
-from signer_agent.organization.join_command import _has_signed_new_log
+from signer_agent.organization.join_command import _sign_new_log
 from signer_agent.organization.proposals import read_policy_context, report_proposal
 from tests.harness import documents
 from tests.harness.agents import code_of, open_agent_factory
@@ -239,7 +239,7 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
         agent_factory.link.proposals = [agent_factory.org.propose("carol", log=log, rules=no_veto)]
         arguments: Any = Namespace(code=None, yes=True, json=True)
-        assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.name missing"
+        assert code_of(lambda: _sign_new_log(agent, arguments)) == "proposal.name missing"
         assert len(agent_factory.link.proposals) == 1
 
 

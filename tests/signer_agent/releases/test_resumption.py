@@ -188,14 +188,14 @@ def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
         assert "carol rejected these files, but that rejection is not in the log" in refused.text
         approved.paste("carol", refused)
     assert approved.ceremony_states()[-1].is_committed
-    assert "rejection" not in approved.run("carol", "list").text
+    assert "Your rejection" not in approved.run("carol", "list").text
 
 
 def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: CliOrg) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, "policy change")
     approved.org.submit_request("ci", on_behalf_of="carol")
-    approved.run("carol", "reject widget@1.0 --reason Malware. --yes")
+    approved.run("carol", "cancel widget@1.0 --yes")
     approved.run("carol", "list")
     approved.org.approve(approved.org.submit_request("rita"), "alice dan")
     assert "never reached the log, and the request was APPROVED" in approved.run("carol", "list").text

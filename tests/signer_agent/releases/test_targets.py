@@ -30,11 +30,6 @@ POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
 pytestmark = pytest.mark.policy(**POLICY_CHANGES)
 
 
-@pytest.fixture(autouse=True)
-def _short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("signer_agent.signing.confirmations.MAX_WAIT_SECONDS", 0.1)
-
-
 @pytest.mark.slow
 def test_the_prompt_names_the_targets_before_anything_is_signed(people: CliOrg) -> None:
     people.run("rita", REQUEST)
@@ -179,36 +174,6 @@ def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliO
     people.link.take = people.link.take_now
     people.run("pub", "agent run --once")
     assert not people.org.state.lagging_publishers
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("action", ["revoke", "hold"])
-@pytest.mark.parametrize("is_running", [True, False])
-def test_the_last_approval_of_a_revocation_or_hold_waits_for_the_publisher(
-    people: CliOrg, action: str, is_running: bool
-) -> None:
-    def take(envelope: Envelope) -> None:
-        people.link.take_now(envelope)
-        if is_running and people.org.state.lagging_publishers:
-            people.org.cosign_checkpoint("pub")
-
-    people.org.release()
-    people.org.submit_request(action=action)
-    people.link.take = take
-    assert "The publisher" not in people.run("alice", "approve widget@1.0 --yes").text
-    expected = "has confirmed this change." if is_running else "has not confirmed this change yet."
-    assert expected in people.run("carol", "approve widget@1.0 --yes").text
-    assert ("wait" in people.link.calls) != is_running
-
-
-@pytest.mark.slow
-@pytest.mark.policy(signers=POLICY.signers)
-def test_an_organization_without_a_publisher_never_waits(people: CliOrg) -> None:
-    people.org.release()
-    people.org.submit_request(action="revoke")
-    people.run("alice", "approve widget@1.0 --yes")
-    assert "The publisher" not in people.run("carol", "approve widget@1.0 --yes").text
-    assert "wait" not in people.link.calls
 
 
 @pytest.mark.slow

@@ -22,12 +22,14 @@ from coordinator.dashboard.settings import DashboardSettings
 from coordinator.services.passkey_links import passkey_link
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.pages.approval_page import write_page
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.vetoes import vetoes_of
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes, RequestNotes
 from tests.coordinator.dashboard.browsers import ChromiumTab
@@ -105,7 +107,11 @@ class PhoneRelay:
     ) -> Request:
         self._versions += 1
         version, reason = version or f"{self._versions}.0", attach(why)
-        notes = RequestNotes(deadline=now() + DAY, reason=reason.digest, ticket=ticket).to_json()
+        with self.host.log() as (_, history):
+            vetoes = vetoes_of(history, Action(action), "widget", version) or None
+        notes = RequestNotes(
+            deadline=now() + DAY, reason=reason.digest, ticket=ticket, vetoes=vetoes
+        ).to_json()
         artifacts = (subject(content=version.encode()),)
         asked = request(
             "rita",

@@ -282,7 +282,9 @@ def test_the_page_does_not_claim_that_a_rejection_took_effect_if_the_coordinator
     phone.tap("Reject…", "You cannot undo a rejection")
     phone.write("No.")
     phone.tap("Reject", "You sent your rejection")
-    assert phone.words.endswith("If it is important, call a colleague and ask them to check.")
+    assert phone.words.endswith(
+        "Sent. A phone cannot check that it arrived. If it is urgent, tell a colleague."
+    )
     assert "ended" not in phone.words
     assert asked.digest in acme.org.state.open_ceremonies
 

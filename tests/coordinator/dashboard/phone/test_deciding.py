@@ -176,6 +176,18 @@ def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
     assert phone.open(asked).startswith("You sent your rejection")
 
 
+def test_a_phone_can_approve_a_request_that_lists_a_veto(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    vetoed = acme.submit_request(version="9.0")
+    phone.open(vetoed)
+    phone.tap("Reject…", "Your rejection ends the request")
+    phone.write("No.")
+    phone.tap("Reject", "You sent your rejection")
+    asked = acme.approve(acme.submit_request(version="9.0"), "alice bob")
+    assert "vetoes" in (asked.notes or {})
+    phone.open(asked)
+    phone.tap("Approve", "Approved, waiting for a witness")
+
+
 def test_a_phone_can_ratify_a_break_glass_release(phone: PhoneBrowser, tmp_path: Path) -> None:
     with open_phone_relay(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
         broken = acme.approve(acme.submit_request("break-glass"), "alice bob")

@@ -1,0 +1,231 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Waits briefly for stops to be confirmed, and reports who has yet to receive them.
+
+``quorumseal.replay.stops`` defines when a stop is confirmed. This module adds the receipts of the signing
+hosts, which are not in the log. It is the only place that tells a user that a stop is confirmed.
+"""
+
+import os
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from quorumseal.errors import ExitCode, exit_code_of
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import EntryType
+from quorumseal.kernel.policy import Policy, ReleaseKey
+from quorumseal.kernel.statements import Rejection
+from quorumseal.record.severity import Severity
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.policy_lookup import LoggedPolicy
+from quorumseal.replay.stops import cosigners_of, witness_owner
+from quorumseal.replay.vetoes import is_cancellation, is_veto
+from quorumseal.statements.policy_settings import agent_keys_of, holders_of, publishers_of
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.screen import Screen
+from signer_agent.agent import Agent
+from signer_agent.releases.release_argument import describe_request
+
+MAX_WAIT_SECONDS: Final = 5.0
+NO_WAIT_VARIABLE: Final = "QUORUMSEAL_NO_WAIT_FOR_PEOPLE"
+"""If this environment variable is set, a command waits only while a machine is missing."""
+_PAUSE_SECONDS: Final = 0.1
+"""The delay between polls, which prevents a busy loop if the coordinator responds immediately."""
+_RECEIPT_SECONDS: Final = 0.3
+"""The longest poll while a policy is unconfirmed. A signing host's receipt does not end a poll of the log."""
+_UNCONFIRMED: Final = "stop.unconfirmed"
+
+
+class StopReport(Frozen, kw_only=True):
+    """Says whether some stops are confirmed. The report on no stops is empty, and draws nothing."""
+
+    subject: str = ""
+    """A description of the newest of the stops, such as ``your veto``."""
+    people: frozenset[str] = frozenset()
+    """The people who are missing, and the machines that nobody can have started yet."""
+    machines: frozenset[str] = frozenset()
+    enough: int | None = None
+    """How many of those who are missing would do, if not all of them are needed."""
+    is_in_finished_log: bool = False
+    cautions: tuple[str, ...] = ()
+
+    @property
+    def is_confirmed(self) -> bool:
+        return not (self.people or self.machines or self.is_in_finished_log)
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """A closed laptop is normal, so only a missing machine is an error."""
+        return exit_code_of(_UNCONFIRMED) if self.machines else ExitCode.DONE
+
+    def to_json(self) -> dict[str, object]:
+        """Return the fields to add to a command's JSON output."""
+        fields = {"confirmed": self.is_confirmed, "unconfirmed": sorted(self.people | self.machines)}
+        return {**fields, **({"code": _UNCONFIRMED} if self.machines else {})} if self.subject else {}
+
+    @property
+    def summary(self) -> str:
+        """A sentence that names everybody who is missing, or an empty string if nobody is."""
+        return self._missing_text(missing) if (missing := self.people | self.machines) else ""
+
+    def draw(self, screen: Screen, agent: Agent) -> None:
+        """Draw the result, and what the user can do about it."""
+        if self.is_in_finished_log:
+            text = f"Not confirmed: {self.subject} is in a finished log. Tell your colleagues directly."
+            screen.say(Severity.WAITING, text)
+        elif self.subject and self.is_confirmed:
+            screen.say(Severity.PROVED, f"Confirmed. The coordinator can no longer ignore {self.subject}.")
+        colleagues = self.people & agent.state.policy.persons
+        if self.people:
+            risk = "Until they have, a compromised coordinator could ignore it."
+            advice = " Tell them directly." if colleagues else ""
+            screen.say(Severity.WAITING, f"{self._missing_text(self.people)} {risk}{advice}")
+        if self.machines:
+            advice = "If this is urgent, shut them down until they have."
+            screen.say(Severity.WARNING, f"{self._missing_text(self.machines)} {advice}")
+        if self.enough:
+            screen.add(f"Any {self.enough} of these {len(self.people | self.machines)} would be enough.")
+        for caution in self.cautions:
+            screen.say(Severity.WARNING, caution)
+        if colleagues:
+            screen.command("Ask them to run: ", "quorumseal list")
+        if self.people or self.machines:
+            screen.command("To wait for them:", agent.home.command("wait --confirmed"))
+
+    def _missing_text(self, names: frozenset[str]) -> str:
+        verb = "have" if len(names) > 1 else "has"
+        who = names_text(sorted(names), limit=len(names))
+        return f"Not confirmed yet: {who} {verb} not received {self.subject}."
+
+
+def stops_of(agent: Agent, requests: Iterable[str], signer: str | None = None) -> list[StoredEntry]:
+    """Return the logged stops of the requests with these digests, but only the given signer's rejections."""
+    stops = []
+    for digest in (digest for digest in requests if agent.history.find(index_keys.statement(digest))):
+        ceremony = load_ceremony(agent.history, digest)
+        for stored, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
+            if isinstance(signed.decision, Rejection) and signer in (None, signed.decision.signer):
+                stops.append(stored)
+        if ceremony.is_committed and not ceremony.request.action.releases:
+            stops.append(ceremony.chain[-1])
+    return stops
+
+
+def newest_stops(
+    agent: Agent, labels: Iterable[str] = (index_keys.POLICIES, index_keys.STOPS)
+) -> list[StoredEntry]:
+    """Return the newest policy and the newest stop. Once they are confirmed, so is the whole current log."""
+    found = (agent.history.find(label, newest=1, before=agent.state.size) for label in labels)
+    return [stored for newest in found for stored in newest if stored.position > 0]
+
+
+def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool = False) -> StopReport:
+    """Report on stops from the agent's copy of the log.
+
+    For a policy, this also fetches the signing hosts' receipts. With ``is_brief``, the description of the
+    user's own rejection leaves out the release.
+    """
+    if not stops:
+        return StopReport()
+    state, policy = agent.state, agent.state.policy
+    current = [stop for stop in stops if stop.position >= state.first]
+    shortfalls = {shortfall for stop in current for shortfall in state.shortfalls(stop)}
+    missing = {name for shortfall in shortfalls for name in shortfall.names}
+    if policy.release_keys and any(stop.entry.type is EntryType.POLICY for stop in current):
+        from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys  # Few commands need this.
+
+        keys = fetch_unconfirmed_keys(agent.transport.call_add_on, state, wait_seconds=0)
+        missing |= {_host_text(listed, policy) for listed in policy.release_keys if listed.key in keys}
+    needed = max((shortfall.needed for shortfall in shortfalls), default=0)
+    is_one_group = {shortfall.names for shortfall in shortfalls} == {frozenset(missing)}
+    cosigners = cosigners_of(policy).witnesses
+    blocked = missing & {witness_owner(agent.name) for agent in cosigners if agent.key.id in state.blocked}
+    return StopReport(
+        subject=_describe(agent, max(current or stops, key=lambda stop: stop.position), is_brief=is_brief),
+        people=policy.persons & missing,
+        machines=frozenset(missing - policy.persons),
+        enough=needed if is_one_group and needed < len(missing) else None,
+        is_in_finished_log=not current,
+        cautions=tuple(
+            f"{name}'s key is blocked, so it confirms nothing until the policy changes."
+            for name in sorted(blocked)
+        ),
+    )
+
+
+def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
+    """Wait for a few seconds, or until the stops that a command has just logged are confirmed.
+
+    A failure to read the log is only a warning, because the stops are logged. An air-gapped agent reports
+    nothing, because it cannot know what has happened since its log export was written.
+    """
+    if agent.is_air_gapped or not stops:
+        return StopReport()
+    unstarted, cautions, end = set[str](), list[str](), time.monotonic() + MAX_WAIT_SECONDS
+    for new in (LoggedPolicy.of(stop) for stop in stops if stop.entry.type is EntryType.POLICY):
+        old = LoggedPolicy.of(agent.history.find(index_keys.POLICIES, newest=1, before=new.position)[0])
+        unstarted |= _added_machines(old.policy, new.policy)
+        cautions += _cautions_about(agent, old.policy, new.policy)
+    agent.time_budget.add(MAX_WAIT_SECONDS)
+    while True:
+        report = examine_stops(agent, stops, is_brief=True)
+        excused = report.machines & unstarted
+        report = replace(report, people=report.people | excused, machines=report.machines - excused)
+        is_waiting = report.machines or (report.people and not os.environ.get(NO_WAIT_VARIABLE))
+        if not (is_waiting and agent.is_current and (seconds := end - time.monotonic()) > 0):
+            return replace(report, cautions=(*report.cautions, *cautions))
+        time.sleep(_PAUSE_SECONDS)
+        agent.sync_if_possible(wait_seconds=min(seconds, _RECEIPT_SECONDS))
+
+
+def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
+    """Return a description such as ``your veto``, ``the hold on widget 1.0``, or ``the new policy``."""
+    if stop.entry.ceremony is None:
+        return "the new policy"
+    ceremony = load_ceremony(agent.history, stop.entry.ceremony, before=stop.position + 1)
+    if ceremony.is_committed:
+        return describe_request(ceremony.request)
+    signed = ceremony.decisions[-1]
+    kind = "cancellation" if is_cancellation(signed.decision) else "rejection"
+    kind = "veto" if is_veto(signed, ceremony.ceremony) else kind
+    is_own, release = signed.decision.signer == agent.settings.name, describe_request(ceremony.request)
+    owner = "your" if is_own else f"{signed.decision.signer}'s"
+    return f"{owner} {kind}" if is_own and is_brief else f"{owner} {kind} of {release}"
+
+
+def _host_text(listed: ReleaseKey, policy: Policy) -> str:
+    is_shared = (holders := holders_of(policy)) is not None and holders.key == listed.key.id
+    return f"the {'threshold key' if is_shared else 'signing host'} for {names_text(sorted(listed.products))}"
+
+
+def _added_machines(old: Policy, new: Policy) -> set[str]:
+    """Return the agents and signing hosts that a policy adds, so that nobody has started them yet."""
+    hosts = {_host_text(listed, new) for listed in new.release_keys if listed.key not in old.keys}
+    return hosts | (
+        {agent.name for agent in agent_keys_of(new)} - {agent.name for agent in agent_keys_of(old)}
+    )
+
+
+def _cautions_about(agent: Agent, old: Policy, new: Policy) -> Iterator[str]:
+    """Yield a warning for each risk of a policy change that no confirmation can rule out."""
+    kept = {key.id for key in new.keys}
+    hosts = (
+        _host_text(listed, old).replace("the", "The former", 1)
+        for listed in old.release_keys
+        if listed.key.id not in kept
+    )
+    for name in (*sorted({*publishers_of(old)} - {*publishers_of(new)}), *hosts):
+        yield f"{name} cannot confirm its own removal. Shut it down, and revoke its credentials."
+    removed = [witness_owner(witness.name) for witness in old.log.witnesses if witness.key.id not in kept]
+    if len(removed) >= old.log.threshold:
+        remaining = {witness_owner(witness.name) for witness in new.log.witnesses}
+        names = names_text(f"{name}'s old key" if name in remaining else name for name in removed)
+        role = "witnesses" if removed[1:] else "a witness"
+        yield f"Users with an older trust file still accept {names} as {role}. Have them update it."
+    if len(old.log.witnesses) - len(removed) < old.log.threshold:
+        from quorumseal.messages.formatting import format_log_verification_code  # This import is slow.
+
+        code = format_log_verification_code(agent.state)
+        yield f"Earlier stops may be lost. Have every member compare this verification code: {code}"

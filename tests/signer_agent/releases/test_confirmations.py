@@ -1,0 +1,260 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests what the commands say about the confirmation of a stop, and which exit codes they return."""
+
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from quorumseal.messages.formatting import format_log_verification_code
+from quorumseal.rpc.transfer_files import write_transfer_file
+from quorumseal.rpc.transport import LogPage
+from signer_agent.releases import confirmations
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT
+from tests.harness.in_memory_org import POLICY, witnessed_log
+from tests.harness.process_org import CommandResult
+from tests.harness.publishers import PYPI, with_targets
+from tests.release_key.harness import listing
+
+pytestmark = pytest.mark.slow
+
+VETO = "reject widget@1.0 --reason Malware. --yes"
+APPROVE = f"approve widget@1.0 {ARTIFACT} --yes"
+WAIT = "wait --confirmed --timeout 0"
+SERVER = witnessed_log("ci")
+"""A log whose only witness is a machine."""
+CONFIRMED = "✓ Confirmed. The coordinator can no longer ignore"
+
+
+def submit_policy(people: CliOrg, monkeypatch: pytest.MonkeyPatch, **changes: Any) -> CommandResult:
+    """Have bob submit a fully signed policy from a transfer file."""
+    monkeypatch.setattr(people.link, "put_proposal", people.org.adopt)
+    write_transfer_file("policy.transfer", [people.org.propose(**changes)])
+    return people.run("bob", "submit policy.transfer", exit_code=None)
+
+
+def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_command(people: CliOrg) -> None:
+    people.org.submit_request()
+    assert (
+        "✓ You vetoed widget 1.0. ○ Not confirmed yet: alice and bob have not received your veto. Until they"
+        " have, a compromised coordinator could ignore it. Tell them directly."
+        " Ask them to run: quorumseal list To wait for them: quorumseal wait --confirmed"
+        " ✗ widget 1.0 was rejected by carol."
+    ) in people.run("carol", VETO).text
+    again = people.run("carol", f"{VETO} --json").json
+    assert (again["done"], again["unconfirmed"], "code" in again) == (True, ["alice", "bob"], False)
+    for command in "list", "show widget@1.0":
+        missing = "○ Not confirmed yet: bob has not received {} veto of widget 1.0."
+        assert missing.format("carol's") in people.run("alice", command).text
+        assert missing.format("your") in people.run("carol", command).text
+        assert people.run("carol", f"{command} --json").json["unconfirmed"] == ["bob"]
+    waited = people.run("carol", f"{WAIT} --json", exit_code=5).json
+    assert waited == {"confirmed": False, "unconfirmed": ["bob"], "code": "stop.unconfirmed"}
+
+    assert "onfirmed" not in people.run("bob", "list").text
+    assert people.run("carol", f"{WAIT} --json").json == {"confirmed": True, "unconfirmed": []}
+    assert f"{CONFIRMED} your veto." in people.run("carol", VETO).text
+
+
+@pytest.mark.policy(log=witnessed_log(threshold=2))
+def test_the_screen_says_if_some_of_those_who_are_missing_would_do(people: CliOrg) -> None:
+    people.org.submit_request()
+    assert "Any 2 of these 3 would be enough." in people.run("dan", VETO).text
+
+
+@pytest.mark.policy(log=SERVER)
+@pytest.mark.parametrize(
+    ("who", "command", "subject"),
+    [
+        ("carol", VETO, "veto"),
+        ("bob", VETO, "rejection"),
+        ("rita", "cancel widget@1.0 --yes", "cancellation"),
+    ],
+)
+def test_a_missing_machine_is_exit_code_5(people: CliOrg, who: str, command: str, subject: str) -> None:
+    people.org.submit_request()
+    assert (
+        f"! Not confirmed yet: ci has not received your {subject}."
+        in people.run(who, command, exit_code=5).text
+    )
+    result = people.run(who, f"{command} --json", exit_code=5).json
+    assert (result["done"], result["unconfirmed"], result["code"]) == (True, ["ci"], "stop.unconfirmed")
+
+
+def test_the_wait_ends_as_soon_as_the_stop_is_confirmed(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def cosign_during_the_wait(page: LogPage) -> LogPage:
+        if people.link.calls[-1] == "wait":
+            people.org.cosign_checkpoint("alice bob")
+        return page
+
+    monkeypatch.setattr(confirmations, "MAX_WAIT_SECONDS", 600)
+    monkeypatch.delenv(confirmations.NO_WAIT_VARIABLE)
+    people.org.submit_request()
+    people.link.change_page = cosign_during_the_wait
+    assert f"✓ You vetoed widget 1.0. {CONFIRMED} your veto." in people.run("carol", VETO).text
+    assert people.link.calls.count("wait") == 2
+
+
+def test_an_ordinary_release_waits_for_nothing_even_while_a_stop_is_unconfirmed(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(confirmations, "MAX_WAIT_SECONDS", 1)
+    monkeypatch.delenv(confirmations.NO_WAIT_VARIABLE)
+    people.org.change()
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
+    people.run("dan", APPROVE)
+    last = people.run("alice", APPROVE).text
+    assert ("its bundle is ready" in last, "onfirmed" in last, "wait" in people.link.calls) == (
+        True,
+        False,
+        False,
+    )
+
+
+def test_a_blocked_witness_is_named_with_the_reason(people: CliOrg) -> None:
+    people.org.submit_request()
+    people.org.block("bob", "alice dan")
+    assert "! bob's key is blocked, so it confirms nothing" in people.run("carol", VETO).text
+
+
+def test_a_veto_in_a_finished_log_is_never_shown_as_confirmed(people: CliOrg) -> None:
+    people.org.submit_request()
+    people.run("carol", VETO)
+    people.link.start_new_log()
+    people.org.cosign_checkpoint("alice bob carol")
+    assert "Not confirmed: your veto is in a finished log." in people.run("carol", VETO).text
+    assert people.run("carol", "show widget@1.0 --json").json["confirmed"] is False
+
+
+@pytest.mark.parametrize("is_during_prompt", [False, True])
+def test_a_rejection_after_the_last_approval_is_too_late_and_suggests_a_hold(
+    people: CliOrg, is_during_prompt: bool
+) -> None:
+    request = people.org.submit_request()
+
+    def approve_and_confirm() -> str:
+        people.org.approve(request, "alice dan")
+        return "yes"
+
+    typed = [approve_and_confirm] if is_during_prompt else []
+    if not is_during_prompt:
+        approve_and_confirm()
+    result = people.run("carol", VETO.removesuffix(" --yes"), *typed, exit_code=3)
+    assert "Too late: widget 1.0 is already approved." in result.text
+    assert result.err.splitlines()[-1].endswith("quorumseal hold widget@1.0 --reason TEXT")
+
+
+@pytest.mark.policy(log=SERVER)
+@pytest.mark.parametrize("is_too_late", [False, True])
+def test_submit_reports_the_result_of_an_air_gapped_veto(people: CliOrg, is_too_late: bool) -> None:
+    request = people.org.submit_request()
+    people.run("alice", "fetch --log log.transfer")
+    assert "onfirmed" not in people.run("carol", f"{VETO} --from log.transfer --out veto.transfer").text
+    if is_too_late:
+        people.org.approve(request, "alice dan")
+        text = people.run("alice", "submit veto.transfer", exit_code=3).text
+        assert "Too late: widget 1.0 is already approved." in text
+        assert "Do NOT rely on carol's rejection of widget 1.0." in text
+        assert text.endswith("quorumseal hold widget@1.0 --reason TEXT")
+        return
+    text = people.run("alice", "submit veto.transfer", exit_code=5).text
+    assert "ci has not received carol's veto of widget 1.0." in text
+    people.agent_factory.synced("ci")
+    assert f"{CONFIRMED} carol's veto of widget 1.0." in people.run("alice", "submit veto.transfer").text
+
+
+@pytest.mark.policy(log=SERVER)
+def test_renewing_the_last_approval_of_a_revocation_reports_who_is_missing(people: CliOrg) -> None:
+    people.org.release(witness="ci")
+    request = people.org.submit_request(action="revoke")
+    people.run("alice", "approve widget@1.0 --yes")
+    people.org.change()
+    people.org.resume(request)
+    people.run("carol", "approve widget@1.0 --yes")
+    text = people.run("alice", "approve --reapprove --yes", exit_code=5).text
+    assert "ci has not received the revocation of widget 1.0." in text
+
+
+def test_a_machine_that_the_policy_adds_is_named_but_is_not_an_error(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    result = submit_policy(people, monkeypatch, **with_targets(PYPI), release_keys=listing())
+    assert "○ Not confirmed yet: alice, carol, pub, and the signing host for widget have not" in result.text
+    assert (result.exit, "! " in result.text) == (0, False)
+    assert submit_policy(people, monkeypatch).exit == 5
+
+
+@pytest.mark.policy(**with_targets(PYPI), release_keys=listing())
+def test_a_removed_publisher_or_signing_host_must_be_shut_down(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    result = submit_policy(people, monkeypatch, signers=POLICY.signers, notes=POLICY.notes, release_keys=())
+    for name in "pub", "The former signing host for widget":
+        assert (
+            f"! {name} cannot confirm its own removal. Shut it down, and revoke its credentials."
+            in result.text
+        )
+    assert result.exit == 0
+
+
+@pytest.mark.policy(log=witnessed_log(threshold=2))
+@pytest.mark.parametrize(
+    ("witnesses", "is_weak_for_old_users"), [("bob carol dan", False), ("bob dan rita", True)]
+)
+def test_replacing_enough_witnesses_warns_of_old_trust_files_and_lost_stops(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, witnesses: str, is_weak_for_old_users: bool
+) -> None:
+    result = submit_policy(people, monkeypatch, log=witnessed_log(witnesses, 2))
+    old_users = (
+        "! Users with an older trust file still accept alice and carol as witnesses. Have them update it."
+    )
+    code = format_log_verification_code(people.org.state)
+    lost = f"! Earlier stops may be lost. Have every member compare this verification code: {code}"
+    assert (old_users in result.text, lost in result.text) == (is_weak_for_old_users, is_weak_for_old_users)
+    assert ("! " in result.text, result.exit) == (is_weak_for_old_users, 0)
+
+
+@pytest.mark.policy(log=SERVER, **with_targets(PYPI, veto_window=timedelta(0)))
+def test_one_policy_replaces_a_destroyed_witness_and_a_break_glass_release_completes(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    text = submit_policy(people, monkeypatch, log=witnessed_log("bob")).text
+    assert "Users with an older trust file still accept ci as a witness." in text
+    people.org.approve(people.org.submit_request(action="break-glass"))
+    people.run("bob", "wait widget@1.0 --timeout 0", exit_code=6)
+    people.run("pub", "agent run --once")
+    people.run("bob", WAIT)
+
+
+@pytest.mark.policy(log=SERVER, **with_targets(PYPI))
+def test_a_new_organization_has_nothing_to_confirm_although_its_publisher_never_ran(people: CliOrg) -> None:
+    assert CONFIRMED in people.run("alice", WAIT).text
+    assert "onfirmed" not in people.run("alice", "list").text
+
+
+@pytest.mark.parametrize("arguments", ["", "widget@1.0 --confirmed"])
+def test_wait_needs_either_a_release_or_confirmed(people: CliOrg, arguments: str) -> None:
+    assert people.run("alice", f"wait {arguments}", exit_code=2).code == "usage.arguments"
+
+
+def test_an_honest_second_request_shows_the_veto_and_completes(people: CliOrg) -> None:
+    people.org.submit_request()
+    people.run("carol", VETO)
+    people.build(b"fixed")
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
+    assert "carol rejected an earlier request" in people.run("dan", APPROVE).text
+    people.org.change()
+    people.run("rita", "request --reapprove --yes")
+    people.run("dan", "approve --reapprove --yes")
+    assert "its bundle is ready" in people.run("alice", APPROVE).text
+
+
+@pytest.mark.parametrize(("who", "command"), [("carol", "cancel widget@1.0 --yes"), ("alice", VETO)])
+def test_the_prompt_says_if_other_requests_stay_open(people: CliOrg, who: str, command: str) -> None:
+    own, other = people.org.submit_request("carol"), people.org.submit_request()
+    text = people.run(who, f"{command} --request {own.digest}").text
+    assert "This is not a veto, so the other requests for this version stay open." in text
+    assert other.digest in people.org.state.open_ceremonies

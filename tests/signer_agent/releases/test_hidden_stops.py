@@ -1,0 +1,230 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Attacks in which a coordinator hides a veto, a revocation, or a policy while the signer sees a success."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.release_key.policy_receipts import Receipts, sign_receipt
+from quorumseal.rules.bundle_verification import verify_whole_release
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.statements.notes import RequestNotes
+from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
+from signer_agent.release_key.signing_host import adopt_policy
+from tests.harness.agents import branch_of, code_of
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, names, signer
+from tests.harness.in_memory_org import ROOT, SETTINGS, InMemoryOrg, witnessed_log
+from tests.harness.keys import key, secret
+from tests.harness.process_org import CommandResult
+from tests.harness.publishers import PYPI, with_targets
+from tests.release_key.harness import ReleaseKeyHarness, listing
+
+pytestmark = pytest.mark.slow
+
+VETO = "reject widget@1.0 --reason Malware. --yes"
+APPROVE = f"approve widget@1.0 {ARTIFACT} --yes"
+WAIT = "wait --confirmed --timeout 0"
+SERVER = witnessed_log("ci")
+"""A log whose only witness is a machine."""
+
+
+def has_valid_bundle(org: InMemoryOrg, request: Request) -> bool:
+    return (
+        code_of(lambda: verify_whole_release(org.bundle(request), org.trust, status=None, at=org.now)) is None
+    )
+
+
+def renew_policy(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> CommandResult:
+    """Have alice and bob renew the policy, and return the result of the command with the last signature."""
+
+    def put_proposal(proposal: Proposal) -> None:
+        people.link.proposals = [proposal] if awaited_signers(proposal, people.org.state) else []
+        if not people.link.proposals:
+            people.org.adopt(proposal)
+
+    monkeypatch.setattr(people.link, "put_proposal", put_proposal)
+    name = people.run("alice", "policy edit --renew --yes --json").json["proposal"]
+    return people.run("bob", f"policy sign {name} --yes", exit_code=None)
+
+
+@pytest.mark.parametrize(
+    ("witness", "missing", "exit_code"),
+    [
+        ("alice", "alice and bob have", 0),
+        pytest.param("ci", "ci has", 5, marks=pytest.mark.policy(log=SERVER)),
+    ],
+)
+def test_a_veto_on_a_branch_of_its_own_is_reported_as_not_confirmed(
+    people: CliOrg, witness: str, missing: str, exit_code: int
+) -> None:
+    request = people.org.submit_request()
+    main, own_branch = people.org, branch_of(people.org)
+    people.link.org = own_branch
+    vetoed = people.run("carol", VETO, exit_code=None)
+    people.link.org = main
+    for name in "dan", "alice":
+        people.run(name, APPROVE)
+    people.agent_factory.synced(witness)
+    assert has_valid_bundle(main, request)
+
+    assert f"Not confirmed yet: {missing} not received your veto." in vetoed.text
+    assert ("Confirmed" in vetoed.text, vetoed.exit) == (False, exit_code)
+    people.link.org = own_branch
+    assert missing in people.run("carol", WAIT, exit_code=5).text
+
+
+def test_a_veto_that_is_not_logged_fails_both_reject_and_wait(people: CliOrg) -> None:
+    people.org.submit_request()
+    people.link.take = lambda _: None
+    for command in VETO, WAIT:
+        result = people.run("carol", command, exit_code=3)
+        assert (result.code, "Confirmed" in result.text) == ("log.withheld", False)
+        assert "Do NOT rely on your rejection." in result.text
+
+
+def veto_and_fork(people: CliOrg) -> tuple[InMemoryOrg, InMemoryOrg]:
+    """Return the log with carol's veto, which the witness has cosigned, and a branch without that veto."""
+    first = people.org.submit_request()
+    main, side = people.org, branch_of(people.org)
+    people.run("carol", VETO, exit_code=None)
+    people.agent_factory.synced("ci")
+    side.now = main.now
+    side.force("abort", {"ending": "expired"}, first)
+    return main, side
+
+
+@pytest.mark.policy(log=SERVER)
+def test_approvals_from_a_branch_cannot_be_moved_behind_a_confirmed_veto(people: CliOrg) -> None:
+    main, side = veto_and_fork(people)
+    start, second = side.state.size, side.force_request()
+    people.link.org = side
+    for name in "dan", "alice":
+        assert "rejected" not in people.run(name, APPROVE).text
+    people.link.org, main.now = main, side.now
+    for stored in side.store.entries[start:]:
+        if stored.entry.type == "statement":
+            main.force("statement", stored.entry.body, second)
+
+    def finish() -> None:
+        main.force("commit", None, second)
+        people.agent_factory.synced("ci")
+
+    error = code_of(finish)
+    assert error is not None or not has_valid_bundle(main, second)
+    assert error == "request.vetoes"
+
+
+@pytest.mark.policy(log=SERVER)
+def test_approvers_on_a_branch_refuse_a_request_that_lists_the_veto(people: CliOrg) -> None:
+    main, side = veto_and_fork(people)
+    side.force_request(notes=main.draft().notes)
+    people.link.org = side
+    assert people.refused("dan", APPROVE).code == "request.vetoes"
+
+
+def test_a_veto_ends_a_parallel_request_for_the_version(people: CliOrg) -> None:
+    decoy, real = people.org.submit_request(), people.org.submit_request("bob")
+    vetoed = people.run("carol", f"{VETO} --request {decoy.digest}")
+    for name in "dan", "alice":
+        people.run(name, APPROVE, exit_code=None)
+    assert not people.org.ceremony_state_of(real).is_committed
+    assert people.org.ceremony_state_of(real).ending == "rejected"
+    assert "Your veto also ends the request by bob for widget 1.0" in vetoed.text
+
+
+def test_a_forged_job_request_in_the_vetoers_name_does_not_turn_the_veto_into_a_cancellation(
+    people: CliOrg,
+) -> None:
+    people.force("ci", on_behalf_of="carol", notes=RequestNotes(deadline=people.org.now + DAY).to_json())
+    people.run("carol", VETO)
+    people.run(
+        "rita", f"request widget@1.0 {ARTIFACT} --yes --accept-warnings rejected-before", exit_code=None
+    )
+    result = people.run("dan", APPROVE, exit_code=None)
+    assert "dan" not in people.signers()
+    assert "carol rejected an earlier request for this version" in result.text
+
+
+@pytest.mark.policy(**with_targets(PYPI), log=witnessed_log("bob"))
+@pytest.mark.parametrize("stop", ["revoke", "hold", "policy"])
+def test_a_stop_that_is_withheld_from_the_publisher_is_an_error(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, stop: str
+) -> None:
+    people.org.release(witness="bob")
+    if stop == "policy":
+        result = renew_policy(people, monkeypatch)
+    else:
+        people.org.submit_request(action=stop)
+        people.run("carol", "approve widget@1.0 --yes")
+        result = people.run("bob", "approve widget@1.0 --yes", exit_code=None)
+    assert (result.exit, "Not confirmed yet: pub has not received" in result.text) == (5, True)
+    people.run("pub", "agent run --once")
+    assert "Confirmed." in people.run("bob", WAIT).text
+
+
+HOLDERS = KeyShareHolders(
+    key=key("release").id,
+    names=names("bob dan rita"),
+    needed=2,
+    one_administrator=frozenset(),
+    making=DkgAttestation(dealings=FIRST_HEAD, confirmations=()),
+)
+
+
+@pytest.mark.policy(
+    notes=replace(SETTINGS, holders=HOLDERS).to_json(), log=witnessed_log("bob"), release_keys=listing()
+)
+def test_a_revocation_that_is_withheld_from_enough_holders_names_them(people: CliOrg) -> None:
+    people.org.release(witness="bob")
+    people.org.submit_request(action="revoke")
+    people.run("carol", "approve widget@1.0 --yes")
+    text = people.run("bob", "approve widget@1.0 --yes").text
+    assert "Not confirmed yet: dan and rita have not received the revocation of widget 1.0." in text
+    assert "Any 1 of these 2 would be enough." in text
+    people.run("rita", "list")
+    people.run("bob", WAIT)
+
+
+@pytest.mark.policy(log=witnessed_log("bob"), release_keys=listing())
+def test_a_policy_that_is_withheld_from_the_signing_host_is_an_error(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def serve_receipt_for(policy: str) -> None:
+        receipts = Receipts(receipts=(sign_receipt(policy, secret("release")),), is_sending=False)
+        monkeypatch.setattr(people.link, "call_add_on", lambda *_: canonical_json(receipts.to_json()))
+
+    serve_receipt_for(people.org.state.policy.digest)
+    result = renew_policy(people, monkeypatch)
+    assert result.exit == 5
+    missing = "Not confirmed yet: the signing host for widget has not received the new policy."
+    assert f"{missing} If this is urgent, shut them down until they have." in result.text
+    assert missing in people.run("alice", "list").text
+    people.run("bob", WAIT, exit_code=5)
+    serve_receipt_for(people.org.state.policy.digest)
+    people.run("bob", WAIT)
+
+
+@pytest.mark.policy(**with_targets(PYPI), release_keys=listing())
+def test_after_a_confirmed_policy_a_retired_root_gets_nothing_signed_or_delivered(
+    people: CliOrg, tmp_path: Path
+) -> None:
+    main, forged, host = people.org, branch_of(people.org), ReleaseKeyHarness(tmp_path)
+    main.change(
+        "alice bob carol dan", replace(ROOT, signers=(signer("carol", "root"), signer("dan", "root")))
+    )
+    people.run("pub", "agent run --once")
+    adopt_policy(main.state.signed, tmp_path)
+    signers = (*forged.state.policy.signers, signer("mallory", "engineering"))
+    forged.change(log=witnessed_log("mallory"), signers=signers)
+    host.org, people.link.org = forged, forged
+    malware = forged.release(by="mallory carol", witness="mallory")
+
+    assert code_of(lambda: host.sign(host.question(malware))) is not None
+    assert people.run("pub", "agent run --once", exit_code=3).code == "log.fork"
+    publisher = people.agent_factory.open("pub")
+    assert publisher.state.policy.digest == main.state.policy.digest
