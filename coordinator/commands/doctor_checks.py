@@ -220,7 +220,7 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         )
         if is_new_log:
             yield warning(
-                message, 'Ask each administrator to run the "quorumseal join" command that restore printed.'
+                message, 'Ask each administrator to paste their invitation into "quorumseal join -".'
             )
         else:
             yield warning(message, "Ask them to run", "quorumseal policy sign")

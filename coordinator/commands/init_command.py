@@ -200,10 +200,11 @@ def _draw(
         screen.say(Severity.WAITING, _SET_SOURCE)
     screen.line()
     screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
-    draw_invitations(screen, (line for name, line in invitations.items() if name not in policy.publishers))
+    people = (line for name, line in invitations.items() if name not in policy.publishers)
+    draw_invitations(screen, people, "join")
     for name in sorted(policy.publishers & invitations.keys()):
-        join = f"quorumseal join {shell_quote(str(invitations[name]))} --new-key --no-passphrase --at-login"
-        screen.command("On a separate server, which will have your registry credentials, run:", join)
+        screen.line("This one is for a separate server, which will have your registry credentials.")
+        draw_invitations(screen, [invitations[name]], "join --new-key --no-passphrase --at-login")
     screen.line()
     if oversize := find_people_warning(
         settings, None

@@ -12,7 +12,6 @@ from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.rpc.invitations import Invitation, certificate_fingerprint
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import shell_quote
 
 INVITATION_LIMITS: Final = f"works once and expires in {INVITATION_LIFETIME.days} days"
 LOOPBACK_WARNING: Final = (
@@ -63,10 +62,15 @@ def address_for_jobs(settings: CoordinatorSettings) -> str:
     return f"{settings.organization}@{settings.address}/{_fingerprint(settings).hex()}".removesuffix("/")
 
 
-def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:
-    """Print the ``quorumseal join`` command for each invitation."""
+def draw_invitations(screen: Screen, invitations: Iterable[Invitation], command: str = "join -") -> None:
+    """Print each invitation, and the command that prompts for it, by default also in an existing agent.
+
+    An invitation is never printed as part of a command. People would learn to paste the operator's text into
+    a shell, where it could supply its own verification code or run any program.
+    """
     for invitation in invitations:
-        screen.command("", f"quorumseal join {shell_quote(str(invitation))}")
+        screen.command("", str(invitation))
+    screen.command("They paste it at the prompt of:", f"quorumseal {command}")
 
 
 def _fingerprint(settings: CoordinatorSettings) -> bytes:

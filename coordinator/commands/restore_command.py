@@ -362,9 +362,7 @@ def _report_new_log(
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)
     screen.line()
-    screen.line(
-        "Send each member their command. It points their agent to this server and shows what to sign."
-    )
+    screen.line("Send each member their invitation. It points their agent to this server.")
     draw_invitations(screen, lines.values())
     screen.command("Read the new log key's fingerprint to the administrators:", key)
     screen.line()

@@ -441,7 +441,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
 
     # Joining.
     ("invitation.malformed", "The invitation is incomplete or malformed",
-     "Copy the entire line, and try again."),
+     "Paste only the invitation, which is one word that starts with your name."),
     ("invitation.unknown", "This invitation is unknown, or expired long ago", *_INVITE),
     ("invitation.expired", "This invitation has expired", *_INVITE),
     ("invitation.expired withdrawn", "This invitation was withdrawn or replaced", *_INVITE),

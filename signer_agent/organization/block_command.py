@@ -13,7 +13,6 @@ from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
-from quorumseal.messages.formatting import format_log_verification_code
 from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
 from quorumseal.policy.key_and_release_history import owners_in
 from quorumseal.policy.policy_config import offline_keys_of
@@ -27,7 +26,7 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.organization.screens import TRANSFER_HINT, code_as_argument, open_screen
+from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
 from signer_agent.startup import open_agent
 
@@ -183,12 +182,12 @@ def _draw_blocked(
             "For a new computer, ask the operator to run:", f"quorumseal coordinator invite {name}"
         )
     else:
-        code = code_as_argument(format_log_verification_code(agent.state))
         screen.command(
-            f"Give {name} this command to set up a new computer. Use a channel that the thief cannot read or"
-            f" write to, which may rule out {name}'s email and chat:",
-            f"quorumseal join {shell_quote(invitation)} --code {code}",
+            f"Give {name} this invitation. Use a channel that the thief cannot read or write to, which may"
+            f" rule out {name}'s email and chat:",
+            invitation,
         )
+        screen.command(f"On a new computer, {name} pastes it at the prompt of:", "quorumseal join")
     screen.command("To revoke a suspect release:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT"))
     screen.command(
         f"To replace the keys, the administrators run this with the last TIME when {name}'s keys were safe:",

@@ -76,15 +76,9 @@ def run(options: Options) -> int:
     home, screen = AgentHome.find(options.home), open_screen(as_json=options.json)
     is_air_gapped = bool(options.out or options.source)
     is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation, sent_code = (None, None) if is_resuming else _read_invitation_line(options.line)
-    if options.yes and sent_code is not None and options.code is None:
-        # The operator writes the invitation, and could append the code of an organization that they invented.
-        reason = "--yes also requires --code, and does not accept a code that came with the invitation"
-        next_step = "Get the verification code from a colleague's screen, and add --code CODE."
-        raise UserFacingError("join.code", reason, next_step)
+    invitation = None if is_resuming else _read_invitation(options.line)
     # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
-    is_code_sent = options.code is None or options.line not in (None, "-")
-    options.code = sent_code if options.code is None else options.code
+    is_code_sent = options.line not in (None, "-")
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
         chosen = prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes)
@@ -113,12 +107,10 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_invitation_line(line: str | None) -> tuple[Invitation, str | None]:
-    """Parse an invitation, or a whole pasted ``join`` command, which may also contain a verification code."""
+def _read_invitation(line: str | None) -> Invitation:
     if line in (None, "-"):
         line = ask("Enter your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
-    invitation, _, code = (line or "").strip().removeprefix("quorumseal join ").partition(" --code ")
-    return read_invitation(invitation), code or None
+    return read_invitation(line or "")
 
 
 def _sign_new_log(agent: Agent, options: Options) -> int | None:
@@ -133,7 +125,7 @@ def _sign_new_log(agent: Agent, options: Options) -> int | None:
         return None
     if options.code is not None:
         check_code_of_policy(options.code, new_logs[0].policy)
-    if options.yes:  # A code is no substitute for a name, because the operator's invitation can contain one.
+    if options.yes:  # A code is no substitute for a name, because the operator may have supplied it.
         check_may_sign_unnamed(agent, new_logs[0], read_policy_context(agent))
     return sign_pending_proposal(
         agent, name_of(new_logs[0]), PolicyEditOptions(is_unattended=options.yes), as_json=options.json

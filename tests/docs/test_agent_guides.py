@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the guides about signing keys, running an agent, air-gapped approval, evidence, and rebuilders."""
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -67,7 +68,7 @@ def test_approvers_see_and_save_attached_evidence(team: ProcessOrg) -> None:
 
 def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg) -> None:
     guide = Guide("how-to/rebuild.md", team)
-    invitation = guide.run(OPERATOR, "quorumseal coordinator invite").split("quorumseal join ")[1].split()[0]
+    invitation = re.findall(r"\S+@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))[0]
     joined = guide.run("rebuilder", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
     guide.run("alice", "quorumseal policy show")
     policy = team.computer("alice") / "policy.toml"

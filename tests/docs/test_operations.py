@@ -19,7 +19,7 @@ NEW_KEY = "--new-key --no-passphrase --no-at-login"
 
 
 def invitation_in(output: str, name: str) -> str:
-    return str(re.findall(rf"quorumseal join ({name}@\S+)", output)[0])
+    return str(re.findall(rf"{name}@acme\S+", output)[0])
 
 
 def wait_until_healthy(team: ProcessOrg, computer: str = OPERATOR) -> None:

@@ -15,7 +15,7 @@ PLAIN = "--new-key --no-passphrase --no-at-login"
 
 
 def invitations_in(output: str) -> dict[str, str]:
-    return {name: line for line, name in re.findall(r"quorumseal join '?((\w+)@[^\s']+)", output)}
+    return {name: line for line, name in re.findall(r"((\w+)@acme@\S+)", output)}
 
 
 def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> None:
@@ -28,7 +28,8 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     page = re.sub(r"(?s)```\n\nBob leaves.*?```text\n", "[...]\n", guide.text)
     page = re.sub(r"(?s) cancel:\n```.*?```text\n", " cancel: yes\n[...]\n", page, count=1)
     [shown] = (example.output for example in read_examples(page) if "quorumseal join" in example.command)
-    bob = RunningExample(team, "bob", Example(f"quorumseal join {invited['bob']} {PLAIN}", shown))
+    shown = shown.replace("bob@acme@...", invited["bob"])
+    bob = RunningExample(team, "bob", Example(f"quorumseal join {PLAIN}", shown))
     eventually(lambda: "Waiting for" in bob.printed or bob.process.poll() is not None)
     team.join_initial_signers({name: invited[name] for name in ("alice", "carol")})
     bob.finish()
@@ -132,8 +133,7 @@ def test_the_team_recovers_from_a_stolen_laptop(team: ProcessOrg) -> None:
     guide.values["2027-03-01T18:00"] = datetime.now(UTC).isoformat()
     team.release("1.1")
     guide.run("alice", "quorumseal key block")
-    [arguments] = re.findall("quorumseal join (.*)", guide.run("bob", "quorumseal key block"))
-    guide.values["INVITATION --code CODE"] = arguments
+    guide.values["INVITATION"] = invitations_in(guide.run("bob", "quorumseal key block"))["carol"]
     guide.run("carol-new", "quorumseal join", add=PLAIN)
     guide.run("alice", "quorumseal policy sign --since")
     guide.run("bob", "quorumseal policy sign")

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow
 def join(guide: Guide, computer: str, add: str = "") -> None:
     """Run the guide's invitation and its ``join``, and remember the fingerprint that ``join`` prints."""
     invited = guide.run(OPERATOR, "quorumseal coordinator invite")
-    guide.values["INVITATION"] = re.findall(r"quorumseal join (\S+)", invited)[0]
+    guide.values["INVITATION"] = re.findall(r"\S+@acme@\S+", invited)[0]
     if fingerprints := re.findall(r"(?:\d{5}-){9}\d{5}", guide.run(computer, "quorumseal join", add=add)):
         guide.values["FINGERPRINT"] = fingerprints[0]
 
@@ -85,7 +85,7 @@ def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> N
     guide, server = Guide("how-to/publisher.md", team.create_organization()), team.computer("publisher")
     directory = Guide("how-to/publish-directory.md", team)
     guide.values["--at-login"] = "--no-at-login"  # The test starts the agent itself, without systemd.
-    join(guide, "publisher", f"{team.code_option()} --yes")
+    join(guide, "publisher", f"INVITATION {team.code_option()} --yes")
     write_policy(team, tables=guide.block("toml"))
     guide.run("alice", "quorumseal policy edit")
     team.sign_proposal("bob")
@@ -149,7 +149,7 @@ def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(te
         guide.run("owner", "quorumseal monitor --shipped")
 
         change_policy(team, guide.block("toml").replace("https://pypi.acme.example", index.url))
-        join(guide, "monitor", f"{team.code_option()} --yes")
+        join(guide, "monitor", f"INVITATION {team.code_option()} --yes")
         settings = team.computer("monitor") / ".quorumseal/agent.toml"
         settings.write_text(f'fetch = ["{index.url}/"]\n{settings.read_text()}\n[monitor]\n')
         guide.run("monitor", "quorumseal monitor --accept")

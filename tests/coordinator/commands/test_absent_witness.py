@@ -113,8 +113,8 @@ def test_a_confirmation_by_a_stolen_witness_key_does_not_count_for_its_replaceme
     team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
     theft = datetime.now(UTC).isoformat()
     team.run("alice", "key block carol --reason stolen --yes")
-    [join] = re.findall("quorumseal (join .*)", team.run("bob", "key block carol --yes").out)
-    joined = team.run("carol-new", f"{join} --new-key --no-passphrase --no-at-login --yes")
+    invitation = team.run("bob", "key block carol --yes --json").json["invitation"]
+    joined = team.join("carol-new", invitation, by="bob")
     [new_key] = re.findall(r"Signing key (\S+)", joined.text)
     team.run("alice", f"policy sign --since {theft} --key {new_key} --yes")
     team.sign_proposal("bob")

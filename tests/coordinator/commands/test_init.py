@@ -27,11 +27,10 @@ def files() -> dict[Path, bytes]:
 
 
 @pytest.mark.slow
-def test_init_prints_a_join_command_for_each_signer_and_ends_with_the_run_command() -> None:
+def test_init_prints_an_invitation_for_each_signer_and_ends_with_the_run_command() -> None:
     shown = run_operator_command(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
     invited = [
-        read_invitation(invitation_text)
-        for invitation_text in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)
+        read_invitation(invitation_text) for invitation_text in re.findall(r"(?m)^  (\S+@\S+)$", shown)
     ]
     assert [invitation.name for invitation in invited] == ["alice", "bob", "carol"]
     pinned = certificate_fingerprint(Path("my directory/certificate.pem").read_bytes())

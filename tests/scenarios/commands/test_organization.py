@@ -97,7 +97,7 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
         team.publish(f"widget@{version}")
 
     team.run("alice", "key block carol --reason 'Left on a train' --yes")
-    [line] = re.findall("quorumseal join .*", team.run("bob", "key block carol --yes").out)
+    [line] = re.findall(r"carol@acme@\S+", team.run("bob", "key block carol --yes").out)
     asked = team.run("alice", "revoke widget@1.2 --reason 'In doubt' --yes")
     assert "! widget 1.2 is still valid" in asked.text
     assert asked.text.endswith("Call bob and ask them to run: quorumseal approve widget@1.2")
@@ -105,7 +105,7 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     assert revoked.text.endswith(sign)
     give_status(team, revoked)
     assert team.verify("1.2").code == "release.revoked"
-    joined = team.run("carol-new", f"{line.removeprefix('quorumseal ')} {PLAIN}")
+    joined = team.join("carol-new", line)
     assert "The verification code matches" in joined.text
     assert joined.text.endswith(sign)
     [new] = re.findall(r"Signing key (\S+)", joined.text)

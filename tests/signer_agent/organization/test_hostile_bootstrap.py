@@ -189,22 +189,17 @@ def test_a_code_inside_the_invitation_does_not_let_yes_trust_an_invented_organiz
     invented = InMemoryOrg(at=now() - DAY)
     code = format_log_verification_code(invented.state)
     for line in f"{LINE} --code {code}", f"quorumseal join {LINE} --code {code}":
-        assert alice.join(log_of(invented), line, "--yes") == 3
-        assert "--yes also requires --code" in " ".join(alice.screen.split())
-        assert not alice.trust_file.exists()
-        assert alice.join(log_of(invented), line, "--yes", "--code", "") == 3
-    assert alice.join(log_of(invented), f"{LINE} --code 0000") == 3  # Without --yes, the code is checked.
+        for options in ["--yes"], ["--yes", "--code", ""], []:
+            alice.join(log_of(invented), line, *options)
+            assert not alice.trust_file.exists()
+            assert "invitation.malformed" in alice.screen
     assert alice.join(log_of(invented), LINE, "--yes", "--code", code) == 0
 
 
-@pytest.mark.parametrize("is_pasted_into_shell", [False, True])
-def test_a_code_that_came_with_the_invitation_is_not_presented_as_proof(
-    alice: InitialSigner, is_pasted_into_shell: bool
-) -> None:
+def test_a_code_that_came_with_the_invitation_is_not_presented_as_proof(alice: InitialSigner) -> None:
     invented = InMemoryOrg(at=now() - DAY)
     code = format_log_verification_code(invented.state)
-    words = [LINE, "--code", code] if is_pasted_into_shell else [f"{LINE} --code {code}"]
-    alice.join(log_of(invented), *words)
+    alice.join(log_of(invented), LINE, "--code", code)
     screen = " ".join(alice.screen.split())
     assert "? The verification code matches the one that came with the invitation." in screen
     assert f"call a colleague and compare this code. {code}" in screen

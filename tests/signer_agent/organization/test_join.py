@@ -39,7 +39,7 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
     assert team.run("bob", f"join {lines['bob']} --key {own} --yes", exit_code=3).code == "key.taken"
     (team.computer("bob") / "secret").write_text("correct horse\n")
     (team.computer("bob") / "secret").chmod(0o600)
-    (team.computer("bob") / "line").write_text(f"  quorumseal join {lines['bob']}\n")
+    (team.computer("bob") / "line").write_text(f"  {lines['bob']}\n")
     with (team.computer("bob") / "line").open() as line:
         bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes --no-wait", stdin=line)
     assert "Nothing was signed" in team.finish(bob).text
@@ -95,6 +95,19 @@ def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: Process
     alice = team.run("alice", "join --yes --no-wait --json").json
     assert (alice["awaited"], alice["code"]) == (["alice", "bob"], bob["code"])
     assert len(alice["code"].split()) == 16
+
+
+def test_no_screen_prints_an_invitation_as_part_of_a_command(team: ProcessOrg) -> None:
+    team.create_organization().run("alice", "key block carol --yes")
+    export = team.carry_log("alice", "next")
+    for computer, line in (
+        ("other", "coordinator init acme --product widget --signer alice=a --signer bob=b"),
+        (OPERATOR, "coordinator invite dave"),
+        ("bob", "key block carol --yes"),
+        ("next", f"coordinator restore {export} --new-log --no-status --address 127.0.0.1:1"),
+    ):
+        printed = [text.split() for text in team.run(computer, line).out.splitlines() if "@acme@" in text]
+        assert {len(words) for words in printed} == {1}, printed
 
 
 def test_an_initial_signer_joins_across_an_air_gap(team: ProcessOrg) -> None:
