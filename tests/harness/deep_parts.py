@@ -18,6 +18,7 @@ PARTS: Final = (
     "firefox",
     "guides",
     "kubernetes",
+    "model",
     "npm",
     "recovery",
     "searches",
