@@ -107,6 +107,9 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "since_required": ("The log does not show when the keys of {owners:and} were blocked, because a recovery "
         "discarded the votes", "Ask them when the keys were last safe, and then run:",
         "policy sign --since TIME"),
+    "offline_key_blocked": ("An offline key of {name} is blocked, and may not have been stolen",
+        "Thieves can block any key, so ask {name} whether it is safe. Then pass its fingerprint to either "
+        '--unblock or --revoke-key of "policy edit". To list the blocked keys, run:', "policy show --keys"),
     "unblock_needs_fingerprint": ("Cannot unblock {name:quoted} by name, because one of their own keys "
         "was used to report a theft", "Ask them which keys they still have, and unblock only those keys by "
         "fingerprint. To list the fingerprints, run:", "policy show --keys"),

@@ -2,7 +2,8 @@
 """Drafts an administrator's change to the policy.
 
 A draft combines the edited ``policy.toml``, the options of ``policy edit``, and pending key changes. Blocked
-keys are revoked unless the proposer unblocks them, and newly enrolled keys are added.
+keys are revoked unless the proposer unblocks them, and newly enrolled keys are added. A blocked offline key
+is never revoked by default, because the thieves of two everyday keys can block it.
 
 Enrollments need care, because the coordinator issues invitations and can therefore enroll its own key under
 any name. To prevent it from taking over a signer's identity, an enrollment that is backed only by an
@@ -254,11 +255,14 @@ def _keys_to_revoke(
 
     A signer's primary key is on the same computer as their agent key, so revoking it revokes the agent key.
     """
-    revoking = set(context.state.blocked - unblocked)
+    blocked, revoking = context.state.blocked - unblocked, set[str]()
     for selector in selectors:
         revoking |= _find_keys(selector, context) - (
             context.offline if _is_name(selector, context) else set()
         )
+    if blocked and (undecided := (blocked & context.offline) - revoking):
+        raise invalid("offline_key_blocked", name=context.owners[min(undecided)][0])
+    revoking |= blocked
     for name, agent in old.agents.items():
         if any(key.id in revoking for key in old.signing.get(name, ())[:1]):
             revoking.add(agent.id)

@@ -37,7 +37,8 @@ Propose and sign a change to the policy. The other administrators then sign it
 with "quorumseal policy sign".
 
 Without FILE or options, this command opens policy.toml in your editor. The new
-policy revokes all blocked keys, unless you keep them with --unblock. You never
+policy revokes all blocked keys, unless you keep them with --unblock. You must
+name each blocked offline key in either --unblock or --revoke-key. You never
 type in signers' keys: they are enrolled with "join" and "key rotate"."""
 
 

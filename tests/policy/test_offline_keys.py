@@ -152,6 +152,24 @@ def test_a_stolen_offline_key_is_replaced_and_never_listed_again(org: InMemoryOr
     assert "is revoked" in error_of(lambda: with_offline_keys(org, SAFES))
 
 
+@pytest.mark.parametrize("options", [{}, {"revoke": names("alice")}, {"unblock": names("bob")}])
+def test_a_draft_never_revokes_a_blocked_offline_key_by_default(org: InMemoryOrg, options: Any) -> None:
+    for thief in "bob", "carol":
+        org.block("alice", thief, keys=key_ids("alice/safe"))
+    for colleague in "alice", "carol":
+        org.block("bob", colleague)
+    assert "An offline key of alice is blocked" in error_of(lambda: draft_edit(org, **options))
+
+
+def test_a_blocked_offline_key_is_unblocked_or_revoked_once_it_is_named(org: InMemoryOrg) -> None:
+    for thief in "bob", "carol":
+        org.block("alice", thief, keys=key_ids("alice/safe"))
+    named = {fingerprint(key("alice/safe"))}
+    assert draft_edit(org, unblock=named).policy.revoked_keys == ()
+    revoked = draft_edit(org, revoke=named).policy.revoked_keys
+    assert {revoked_key.id for revoked_key in revoked} == key_ids("alice/safe")
+
+
 def test_removing_an_administrator_drops_their_offline_key(org: InMemoryOrg) -> None:
     root = draft_edit(org, remove=names("carol")).root
     assert root is not None

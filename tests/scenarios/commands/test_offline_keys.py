@@ -95,6 +95,9 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
         compared += f" --key {joined['key']}"
     revocation = f"--unblock alice --revoke-key bob --revoke-key carol --since {since}{compared}"
     with drive(team, "alice"):
+        careless = team.run("alice", f"policy sign --since {since}{compared} --yes", exit_code=None)
+        assert policy_of(team)["proposals"] == []
+        assert "An offline key of alice is blocked" in careless.text
         name = team.run("alice", f"policy edit {revocation} --yes --json").json["proposal"]
     with drive(team, "bob") as mounted:
         team.run("bob-new", f"key offline {mounted}/1.key")
@@ -123,7 +126,7 @@ def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None
     lines = policy_of(team)["toml"].splitlines()
     edited = (new["toml"] if line.startswith('bob = ["ssh-') else line for line in lines)
     (team.computer("vault") / "policy.toml").write_text("\n".join(edited))
-    on_offline_computer(team, "policy edit policy.toml --yes")
+    on_offline_computer(team, f"policy edit policy.toml --revoke-key {stolen} --yes")
     with drive(team, "alice"):
         assert "The new policy is now active" in team.sign_proposal("alice", f"--key {new['key']}").text
 
