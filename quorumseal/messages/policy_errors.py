@@ -137,6 +137,8 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "revocation_weakened": ("The proposal would make signatures by a revoked key valid again", _DO_NOT_SIGN),
     "not_sponsored": ("No policy administrator has signed this proposal, and the coordinator itself may only "
         "propose changes to the log", _DO_NOT_SIGN),
+    "release_key_moved": ("An earlier policy listed this release key for {products:and}, and other "
+        "tools cannot tell products apart", 'Create a new key with "quorumseal release-key create".'),
     "demo_changed": ("Demo mode cannot be turned on or off in an existing organization",
         "Create a new organization instead."),
     "new_log_differs": ("The new log would not inherit exactly the releases and revocations that this "

@@ -96,6 +96,7 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     if reuses_second_key(hybrid_keys_of(policy, proposal.root or state.root), context):
         raise unsafe("second_key_reused")
     _check_target_names(policy, context)
+    _check_release_keys_not_moved(policy, context)
     check_holders(state.root.organization, state.policy, policy)
     if is_demo(policy) != is_demo(state.policy):
         raise unsafe("demo_changed")
@@ -182,6 +183,18 @@ def _check_drafted(
     if drafted != replace(proposal, root_signatures=(), policy_signatures=()):
         raise unsafe("hidden_content")
     _check_keys(proposal.policy)
+
+
+def _check_release_keys_not_moved(policy: Policy, context: PolicyContext) -> None:
+    """Reject a new listing of a release key that any earlier policy listed for another product.
+
+    Other tools check only the key, so they would accept its earlier signatures for the new product.
+    """
+    for listed in set(policy.release_keys) - set(context.state.policy.release_keys):
+        earlier = (old for logged in all_policies(context.history) for old in logged.policy.release_keys)
+        products = {product for old in earlier if old.key.id == listed.key.id for product in old.products}
+        if others := products - listed.products:
+            raise unsafe("release_key_moved", products=others)
 
 
 def _check_keys(policy: Policy) -> None:

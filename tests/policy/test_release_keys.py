@@ -9,13 +9,15 @@ from quorumseal.messages.policy_changes import change_text
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config, write_release_key
+from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.satisfiability import check_policy_config
 from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.keys import key, secret
-from tests.policy.harness import draft_edit, error_of, org_from_file
+from tests.policy.harness import apply_edit, context_of, draft_edit, error_of, org_from_file
 
 PLAN = write_policy_config(policy_config_of(ROOT, POLICY))
 
@@ -65,6 +67,34 @@ def test_moving_a_key_to_another_product_is_shown_as_weakening() -> None:
     [shown] = compare_policies(ROOT, old, ROOT, new)
     assert shown.weakens
     assert "(previously widget)" in change_text(shown)
+
+
+def check_listing(earlier: list[tuple[ReleaseKey, ...]], proposed: tuple[ReleaseKey, ...]) -> None:
+    """Adopt a policy for each of the ``earlier`` listings, and check the next proposal as a signer does."""
+    org = org_from_file()
+    apply_edit(org, products={"toy": "widget"})
+    for release_keys in earlier:
+        org.change(release_keys=release_keys)
+    config = replace(policy_config_of(org.state.root, org.state.policy), release_keys=proposed)
+    proposal = draft_change(config, PolicyEditOptions(), (), context_of(org), at=org.now)
+    check_change(proposal, context_of(org), at=org.now)
+
+
+@pytest.mark.parametrize(
+    "earlier",
+    [
+        pytest.param([listing(products="toy")], id="moved"),
+        pytest.param([listing(products="toy"), (), listing("other")], id="moved after a gap"),
+        pytest.param([listing(products="widget toy")], id="formerly shared"),
+        pytest.param([listing(), listing(products="toy"), listing(), ()], id="moved there and back"),
+    ],
+)
+def test_a_key_that_another_product_ever_had_is_refused(earlier: list[tuple[ReleaseKey, ...]]) -> None:
+    assert "listed this release key for toy" in error_of(lambda: check_listing(earlier, listing()))
+
+
+def test_a_key_can_return_to_its_own_product() -> None:
+    check_listing([listing(), listing("other", "toy")], listing())
 
 
 def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
