@@ -3,10 +3,12 @@
 
 import fcntl
 import gzip
+import shlex
 import subprocess
 import sys
 import tarfile
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -14,6 +16,7 @@ from typing import Any
 import pytest
 
 import quorumseal
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.kernel.policy import Root
@@ -65,6 +68,36 @@ def test_a_release_from_before_the_script_was_set_up_is_not_signed(site: Platfor
     assert site.refuse(site.pack(request)).code_and_cause == "release_key.outdated too_old"
     site.since = request.signed_at
     assert site.sign(site.pack(request))["widget.exe"] == b"MZ+signed"
+
+
+@pytest.mark.parametrize(
+    "script", [SIGNS, f"{SIGNS}; case $1 in *.txt) exit 1 ;; esac"], ids=["signs", "fails"]
+)
+def test_the_script_runs_at_most_ten_times_for_one_release(site: PlatformSigningHost, script: str) -> None:
+    given = site.pack(site.release())
+    site.write_script(script)
+    for _ in range(12):
+        with suppress(QuorumsealError):
+            site.sign(given)
+    assert Path("started").read_text().count("widget.exe") == 10
+
+    site.write_script(SIGNS)
+    refused = site.refuse(given, started=True)
+    assert refused.code_and_cause == "sign.script attempts"
+    assert site.sign(site.pack(site.release(version="1.1")))["widget.exe"] == b"MZ+signed"
+    assert isinstance(refused, UserFacingError)
+    subprocess.run(shlex.split(refused.command), check=True)
+    assert site.sign(given)["widget.exe"] == b"MZ+signed"
+
+
+def test_concurrent_callers_never_run_two_scripts_at_once(site: PlatformSigningHost) -> None:
+    site.list_key_file()
+    Path("given").write_bytes(site.pack(site.release()))
+    site.write_script("mkdir running || touch overlapped; sleep 1; rmdir running || true")
+    line = f"{sys.executable} -m quorumseal release-key sign . --script sign --since 2020-01-01T00:00:00Z"
+    subprocess.run(["sh", "-c", f"for n in 1 2 3; do {line} <given >answer$n & done; wait"], check=True)
+    assert not Path("overlapped").exists()
+    assert Path("started").read_text().count("widget.exe") == 3
 
 
 def test_a_script_cannot_be_used_without_saying_when_it_was_set_up(site: PlatformSigningHost) -> None:

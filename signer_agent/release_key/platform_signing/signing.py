@@ -8,6 +8,7 @@ Each file is passed to the operator's signing script, which calls a platform's s
 rpmsign.
 """
 
+import fcntl
 import hashlib
 import os
 import re
@@ -30,8 +31,9 @@ from quorumseal.release_key.signing_protocol import SignRequest
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.policy_settings import published_images
+from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import no_progress
-from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from quorumseal.verification.bundle_discovery import COPIES_SUFFIX, SUFFIX
 from signer_agent.release_key.platform_signing.archive import (
     MAX_FILE_BYTES,
@@ -41,6 +43,9 @@ from signer_agent.release_key.platform_signing.archive import (
     write_archive,
 )
 from signer_agent.release_key.signing_host import open_sign_request
+
+MAX_ATTEMPTS_PER_RELEASE: Final = 10
+"""This allows retries, but stops a caller from collecting signatures or filling the script's log forever."""
 
 
 def sign_platform_files(
@@ -80,12 +85,15 @@ def sign_platform_files(
         are_pinned = all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images)
         require(are_pinned, "sign.input", cause="image")
         copies = _extract_approved_files(incoming, request, Path(scratch))
-        # Verify again, because a caller could delay the upload until after the release has been revoked.
-        open_sign_request(sign_request, directory, key.public, at=clock())
-
-        log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
-        for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
-            run_script(script, str(argument), name, request, log)
+        # The lock covers only the script, so that a caller who stalls a transfer cannot block the others.
+        with (directory / "script-lock").open("a") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            # Verify again, because the release may have been revoked during the upload or the wait.
+            open_sign_request(sign_request, directory, key.public, at=clock())
+            _count_attempt(directory, request)
+            log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
+            for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
+                run_script(script, str(argument), name, request, log)
         try:
             results = [result for name, copy in copies.items() for result in _find_results(name, copy)]
             check_names([*metadata_names, *(subject.name for subject, _ in results)])
@@ -103,6 +111,19 @@ def sign_platform_files(
         output_files[metadata_names[1]].write_bytes(write_statement(request, shipped, key))
         write_archive(output_files, output)
     return request, shipped, images
+
+
+def _count_attempt(directory: Path, request: Request) -> None:
+    """Count an attempt before the script runs, because a script that fails may already have signed a file."""
+    counter = directory / "attempts" / request.digest.partition(":")[2]
+    attempts = counter.stat().st_size if counter.exists() else 0
+    if attempts >= MAX_ATTEMPTS_PER_RELEASE:
+        reason = f"Nothing was signed: the signing script has already run {attempts} times for this release"
+        next_step = f"Ask the signing host's operator to check {LOG_NAME}. To allow more attempts, they run:"
+        command = f"rm {shell_quote(str(counter.absolute()))}"
+        raise UserFacingError("sign.script", reason, next_step, cause="attempts", command=command)
+    counter.parent.mkdir(exist_ok=True)
+    replace_file(str(counter), b"." * (attempts + 1))
 
 
 def _extract_approved_files(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
