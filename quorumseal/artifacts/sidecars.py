@@ -12,13 +12,7 @@ from quorumseal.system.files import on_os_error
 from quorumseal.terminal.untrusted_text import shell_quote
 
 SIDECAR_FILES: Final = frozenset(
-    {
-        *(f"signatures/release-key.{suffix}" for suffix in ("asc", "pem", "ssh")),
-        *(f"signatures/SHA256SUMS{suffix}" for suffix in ("", ".asc", ".sig", ".ssh.sig")),
-        *(f"signatures/{name}" for name in ("files.sigstore.json", "images.json", "vsa.intoto.jsonl")),
-        "timestamps/commit.json",
-        "timestamps/commit.tsr",
-    }
+    {"signatures/raw-signatures.json", "timestamps/commit.json", "timestamps/commit.tsr"}
 )
 """The only files that an agent accepts from the coordinator along with a bundle, as ``KIND/NAME``."""
 SIDECAR_DIRECTORIES: Final = tuple(sorted({path.partition("/")[0] for path in SIDECAR_FILES}))

@@ -16,7 +16,8 @@ from urllib.parse import quote
 from quorumseal.frozen import Frozen, replace
 from quorumseal.interop.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal.interop.openssh import allowed_signer, ssh_signature
-from quorumseal.kernel.documents import IN_TOTO, MAX_DOCUMENT_BYTES, Subject
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.documents import IN_TOTO, MAX_DOCUMENT_BYTES, Subject, read_file, write_file
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerifiedRelease
@@ -27,10 +28,13 @@ from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.release_key.signing_conditions import find_release_key
+from quorumseal.release_key.signing_protocol import SignResponse
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.image_file_split import digest_text, files_in
 from quorumseal.statements.policy_settings import published_images
 
+RAW_SIGNATURES: Final = "raw-signatures.json"
+"""The file with the signature of each message, and the only one that agents take from the coordinator."""
 _PLACEHOLDER_SIGNATURE: Final = bytes.fromhex("3006020101020101")
 
 
@@ -45,9 +49,13 @@ class _DelegatingKey(Frozen, kw_only=False, eq=False):
 
 
 def messages_of(organization: str, request: Request, policy: Policy, key: PublicKey) -> tuple[bytes, ...]:
-    """Return the distinct messages that a key signs for a release, in a deterministic order."""
+    """Return the distinct messages that a key signs for a release, in a deterministic order.
+
+    They include the self-signature of the OpenPGP certificate, which a threshold key cannot make on its own.
+    """
     messages: dict[bytes, bytes] = {}
     recorder = _DelegatingKey(key, lambda message: messages.setdefault(message, _PLACEHOLDER_SIGNATURE))
+    public_files(organization, recorder)
     dict(_write(organization, request, policy, recorder))
     return tuple(messages)
 
@@ -60,19 +68,54 @@ def files_of(
     Raises:
         BadSignatureError: The signature of a message is missing or was not made by ``key``.
     """
+    signer = _replaying(key, signatures)
+    raw = SignResponse(signatures=tuple(map(signer.sign, messages_of(organization, request, policy, key))))
+    return {**dict(_write(organization, request, policy, signer)), RAW_SIGNATURES: write_file(raw)}
+
+
+def open_release_key_file(
+    data: bytes, organization: str, ceremony: Ceremony, newest: Policy
+) -> tuple[dict[str, bytes], dict[str, bytes]]:
+    """Verify the untrusted content of ``RAW_SIGNATURES``, and rebuild every other file from it.
+
+    A malicious coordinator therefore cannot supply its own checksums, or the signatures of another key or
+    release. Nothing has to parse the formats of other tools.
+
+    Returns:
+        The files to publish with the release, and the files of the public key, each by name.
+
+    Raises:
+        QuorumsealError: A signature is missing, or the product's current release key did not make it.
+    """
+    request, policy = ceremony.request, ceremony.policy
+    key = find_release_key(newest, request.product)
+    if key is None:
+        return {}, {}
+    messages = messages_of(organization, request, policy, key)
+    signer = _replaying(key, dict(zip(messages, read_file(data, SignResponse).signatures, strict=False)))
+    return dict(_write(organization, request, policy, signer)), public_files(organization, signer)
+
+
+def _replaying(key: PublicKey, signatures: Mapping[bytes, bytes]) -> PrivateKey:
+    """Return a substitute for the private key, which "signs" by verifying and returning a known signature."""
 
     def look_up(message: bytes) -> bytes:
         key.verify(signatures.get(message, b""), message)
         return signatures[message]
 
-    return dict(_write(organization, request, policy, _DelegatingKey(key, look_up)))
+    return _DelegatingKey(key, look_up)
 
 
-def public_files(organization: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
-    """Yield the file name and content of the public key in the PEM, OpenSSH, and OpenPGP formats."""
-    yield "release-key.pem", key.public.to_pem()
-    yield "release-key.ssh", allowed_signer(key.public, organization)
-    yield "release-key.asc", openpgp_certificate(key, f"{organization} releases")
+def public_files(organization: str, key: PrivateKey) -> dict[str, bytes]:
+    """Return the public key in the PEM, OpenSSH, and OpenPGP formats, by file name.
+
+    These files are never published with a release, because an attacker could replace key and signatures.
+    """
+    return {
+        f"{organization}.pem": key.public.to_pem(),
+        f"{organization}.ssh": allowed_signer(key.public, organization),
+        f"{organization}.asc": openpgp_certificate(key, f"{organization} releases"),
+    }
 
 
 def _write(
@@ -84,7 +127,6 @@ def _write(
     submit an artifact that looks like a published file, such as SHA256SUMS, and obtain a valid signature for
     it.
     """
-    yield from public_files(organization, key)
     yield "vsa.intoto.jsonl", verification_summary(organization, request, key)
     if images := sign_images(organization, request, policy, key):
         yield "images.json", canonical_json({"images": images})

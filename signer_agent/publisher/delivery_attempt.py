@@ -142,7 +142,6 @@ class DeliveryAttempt:
         documents = {"STATUS": (STATUS_NAME, published.status)}
         if with_bundle:
             documents["BUNDLE"] = bundle_name(self._ceremony), published.bundle
-            # These files, such as the release key's signatures, are unverified. A command must check them.
             write_sidecars(str(self._work), self._ceremony.release, published.beside)
         for variable, (name, content) in documents.items():
             (self._work / name).write_bytes(content)

@@ -2,8 +2,6 @@
 """Implements ``quorumseal release-key create``, which sets up a release key on its signing host.
 
 The command also prints the commands with which consumers verify the key's signatures using standard tools.
-The consumer's copy of the public key is named after the organization, so that the key files that are
-published with each release do not overwrite the trusted copy.
 """
 
 import json
@@ -157,7 +155,7 @@ def _open(source: str, passphrase_file: Path | None, *, may_create: bool) -> Pri
 
 
 def _write_public_files(directory: Path, organization: str, key: PrivateKey) -> tuple[str, ...]:
-    files = {f"{organization}{Path(name).suffix}": data for name, data in public_files(organization, key)}
+    files = public_files(organization, key)
     for name, data in files.items():
         replace_file(str(directory / name), data)
     return tuple(str(directory / name) for name in files)

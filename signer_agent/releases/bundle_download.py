@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Downloads bundles and status files from the coordinator, and verifies them against the agent's own log.
 
-This prevents a malicious coordinator from serving a status file that omits a known revocation, or a bundle
-from a different version of the log (a split view).
+This prevents a malicious coordinator from serving a status file that omits a known revocation, a bundle from
+a different version of the log (a split view), or signature files that the release key did not make.
 """
 
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -15,6 +16,7 @@ from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
+from quorumseal.release_key.signatures import RAW_SIGNATURES, open_release_key_file
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState, find_witnessed_status, revocations_of
@@ -25,12 +27,18 @@ from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
 STATUS_NAME: Final = "status.json"
+PUBLIC_KEY: Final = "public-key/"
+"""The prefix of the sidecars that hold the public key. ``write_sidecars`` does not write them."""
 MAX_SIDECAR_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.2
 
 
 def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[PublishedRelease, VerifiedStatus]:
-    """Download and verify the status file and, if an approved request is given, that request's bundle."""
+    """Download and verify the status file and, if an approved request is given, that request's bundle.
+
+    The sidecars in the result include the signature files and, under ``PUBLIC_KEY``, the release key's public
+    key. This function rebuilds both from verified signatures. It does not verify timestamps.
+    """
     known = agent.state
     request = ceremony.request.digest if ceremony else None
     published = _wait_for_sidecars(agent, request)
@@ -41,6 +49,7 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
         check_status(status, known, since, agent.history)
         if ceremony is not None:
             _check_bundle(agent, published.bundle, ceremony, status)
+            published = replace(published, beside=_open_sidecars(dict(published.beside), ceremony, since))
     except QuorumsealError as error:
         reason = f"Nothing was written, because the coordinator's response failed verification ({error.code})"
         code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.response"
@@ -62,6 +71,17 @@ def try_save_status_file(agent: Agent) -> str | None:
             replace_file(path, published.status)
             return path
     return None
+
+
+def _open_sidecars(
+    received: Mapping[str, bytes], ceremony: CeremonyState, state: LogState
+) -> tuple[tuple[str, bytes], ...]:
+    files = {path: data for path, data in received.items() if path.startswith("timestamps/")}
+    if (raw := received.get(f"signatures/{RAW_SIGNATURES}")) is not None:
+        signed, public = open_release_key_file(raw, state.root.organization, ceremony.ceremony, state.policy)
+        files |= {f"signatures/{name}": data for name, data in signed.items()}
+        files |= {PUBLIC_KEY + name: data for name, data in public.items()}
+    return tuple(files.items())
 
 
 def _wait_for_sidecars(agent: Agent, request: str | None) -> PublishedRelease:

@@ -43,6 +43,9 @@ def test_a_threshold_key_is_created_and_reshared(team: ProcessOrg) -> None:
     assert "that they generated the key together" in team.sign_proposal("bob").text
     # Bob's agent receives its share in the background, and he cannot agree to a reshare without the share.
     eventually((team.computer("bob") / ".quorumseal/key-shares.json").exists, "Bob's key share")
+    team.release("1.0")
+    eventually(lambda: team.run("alice", "fetch widget@1.0 --json").json["beside"], pause=0.5)
+    guide.run("alice", "quorumseal fetch")
     guide.run("alice", "quorumseal release-key reshare --holders", add="--yes")
     team.sign_proposal("bob")
     guide.run("bob", "quorumseal release-key reshare", add="--yes")

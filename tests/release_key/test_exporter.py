@@ -130,7 +130,8 @@ def test_a_new_release_key_signs_existing_valid_releases(site: SignatureExporter
     assert site.work()
     site.key = "release/p256"
     site.change(release_keys=listing(site.key))
-    assert site.work()["release-key.pem"] == secret(site.key).public.to_pem()
+    files = site.work()
+    secret(site.key).public.verify(files["SHA256SUMS.sig"], files["SHA256SUMS"])
 
 
 def test_a_stale_status_is_refreshed_and_signing_waits_for_the_witnesses(

@@ -80,11 +80,13 @@ def test_a_key_that_an_older_policy_gives_to_two_products_signs_nothing(
     assert commit.ceremony.request.product == product  # The bundle itself still verifies.
 
 
-def test_agents_accept_exactly_the_files_that_a_release_key_publishes(keeper: ReleaseKeyHarness) -> None:
+def test_the_published_files_include_the_raw_signatures_but_no_public_key(keeper: ReleaseKeyHarness) -> None:
     files = keeper.files(keeper.org.release(artifacts=(IMAGE, subject())))
-    assert {f"signatures/{name}" for name in files} == {
-        path for path in SIDECAR_FILES if path.startswith("signatures/")
+    assert files.keys() == {
+        *("SHA256SUMS", "SHA256SUMS.asc", "SHA256SUMS.sig", "SHA256SUMS.ssh.sig"),
+        *("files.sigstore.json", "images.json", "raw-signatures.json", "vsa.intoto.jsonl"),
     }
+    assert "signatures/raw-signatures.json" in SIDECAR_FILES
 
 
 def test_a_break_glass_release_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:

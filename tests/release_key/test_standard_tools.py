@@ -37,8 +37,8 @@ def accepts(line: str, directory: Path) -> bool:
 
 
 def pin(label: str, directory: Path) -> None:
-    for name, data in public_files("acme", secret(label)):
-        (directory / f"acme{Path(name).suffix}").write_bytes(data)
+    for name, data in public_files("acme", secret(label)).items():
+        (directory / name).write_bytes(data)
 
 
 @pytest.mark.slow

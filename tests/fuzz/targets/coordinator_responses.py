@@ -230,7 +230,7 @@ def answers() -> Iterator[bytes]:
     )
     published = (
         b'{"bundle_name":"a","bundle":"<bundle>","status_file":"<status>","published_locations":["a"],'
-        b'"sidecar_files":{"signatures/SHA256SUMS":"YQ==","signatures/b/c":""},"pending_sidecars":{"images":"a"}}'
+        b'"sidecar_files":{"timestamps/commit.tsr":"YQ==","signatures/b/c":""},"pending_sidecars":{"images":"a"}}'
     )
     deferring = b'{"attachments":["YQ=="],"deferred_digests":["%b"]}' % digest_of(b"b").encode()
     log = "ReadLog"

@@ -20,9 +20,10 @@ def fetch_signed(team: ProcessOrg, version: str) -> bytes:
         return directory.exists()
 
     eventually(fetch_signatures, pause=0.5)
-    line = "ssh-keygen -Y verify -f release-key.ssh -I acme -n file -s SHA256SUMS.ssh.sig"
+    team.run("alice", f"fetch widget@{version} --public-key --to {directory.parent}/keys")
+    line = "ssh-keygen -Y verify -f ../keys/acme.ssh -I acme -n file -s SHA256SUMS.ssh.sig"
     subprocess.run(line.split(), input=(directory / "SHA256SUMS").read_bytes(), cwd=directory, check=True)
-    return (directory / "release-key.pem").read_bytes()
+    return (directory.parent / "keys/acme.pem").read_bytes()
 
 
 @pytest.mark.slow

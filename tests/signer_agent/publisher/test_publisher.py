@@ -28,6 +28,7 @@ from signer_agent.signing.statements import now
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, open_agent_factory
 from tests.harness.documents import GOOD, HOUR, subject
 from tests.harness.waiting import join_thread
+from tests.release_key.harness import listing
 from tests.rules.delivery_helpers import INDEX, SIGNERS, SITE, notes_with, publish, release_again, status
 
 pytestmark = pytest.mark.slow
@@ -443,3 +444,14 @@ def test_doctor_reports_what_would_keep_a_target_from_working(site: PublisherHar
         for program in "no-such-program", os.path.relpath("/bin/sh"):
             (result,) = examine(index=TargetCommands(command=("sh",), withdraw=(program,)))
             assert result == f"The program {program} for the target index cannot be run"
+
+
+def test_a_command_never_receives_signature_files_that_the_coordinator_forged(
+    site: PublisherHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.org.change(release_keys=listing())
+    site.configure('echo deliver $(cat "${QUORUMSEAL_BUNDLE%.quorumseal.json}".signatures/*) >>"$0"')
+    honest, forged = site.link.get_published, (("signatures/SHA256SUMS", b"malware"),)
+    monkeypatch.setattr(site.link, "get_published", lambda request: replace(honest(request), beside=forged))
+    site.release()
+    assert site.work() == ["deliver"]

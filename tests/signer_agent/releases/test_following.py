@@ -149,7 +149,7 @@ def test_fetch_on_windows_writes_nothing_if_a_sidecar_name_is_special(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch, names: list[str]
 ) -> None:
     people.org.release()
-    sidecars = tuple((f"signatures/{name}", b"evil") for name in names)
+    sidecars = tuple((f"timestamps/{name}", b"evil") for name in names)
     people.link.change_published = lambda honest: replace(honest, beside=sidecars)
     monkeypatch.setattr("quorumseal.system.files.sys", SimpleNamespace(platform="win32"))
     assert people.run("rita", "fetch widget@1.0", exit_code=3).code == "file.name"

@@ -266,6 +266,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_
 complete -c quorumseal -n '_shtab_quorumseal_using fetch' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using fetch' -l to -xka "(__fish_complete_path (commandline -ct))" -d 'save the files in DIR (default: the current directory)'
 complete -c quorumseal -n '_shtab_quorumseal_using fetch' -l status -d 'download only the status file'
+complete -c quorumseal -n '_shtab_quorumseal_using fetch' -l public-key -d 'save only the public key that signed the release'
 complete -c quorumseal -n '_shtab_quorumseal_using fetch' -l log -xka "(__fish_complete_path (commandline -ct))" -d 'export this computer'"'"'s copy of the log to FILE'
 complete -c quorumseal -n '_shtab_quorumseal_using fetch' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '_shtab_quorumseal_using fetch' -l from -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: read this log export'
