@@ -30,6 +30,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Unreadable, find_superseded
+from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.untrusted_text import visible
 
@@ -171,7 +172,12 @@ def _find_earlier_rejections(
     A rejection is a warning if any rejected file is requested again, or if the reason was withheld. Otherwise
     it is history, because fixing the files is the normal response. An attacker could change one irrelevant
     byte instead, so the finding is never merely informational, which screens are allowed to hide.
+
+    Canceling a CI job's request also counts if its files are requested again, because the coordinator can log
+    a job's request a second time with the same token.
     """
+    settings = settings_of(earlier.ceremony.policy)
+    is_by_job = isinstance(settings, Unreadable) or earlier.request.signer in settings.job_machines
     hashes = {subject.digest for subject in request.artifacts}
     shares_files = any(subject.digest in hashes for subject in earlier.request.artifacts)
     for decision in (signed.decision for signed in earlier.decisions):
@@ -184,6 +190,9 @@ def _find_earlier_rejections(
             else:
                 message += ", which had different files. Check that the problem is fixed"
                 yield unchecked("rejected-other-files", message, details)
+        elif isinstance(decision, Rejection) and is_by_job and shares_files:
+            message = f"{decision.signer} canceled a CI job's earlier request for some of the same files"
+            yield warning("rejected-before", message)
 
 
 def _find_revocations(
