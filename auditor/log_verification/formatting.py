@@ -34,6 +34,7 @@ _REASONS: Final = {
     "decision.not_allowed requester": "the requester's own approval is not allowed",
     "decision.not_allowed no_role": "its signer has none of the required roles",
     "decision.checks": "a required check was missing",
+    "decision.unreviewed": "a passkey approved before anyone but the requester had approved on a computer",
     "decision.final": "its signer had already rejected the request",
     "statement.not_allowed extension": "only the requester can extend the deadline",
     "statement.quota extensions": "all deadline extensions were used up",

@@ -21,6 +21,8 @@ NOTICE_TEMPLATES: Final = {
     "requires {approvals} approvals.",
     "too_few_keys": "Too few approvers have keys to approve {rule:request}.",
     "requester_needed": "If {names:or} requests {rule:request}, too few people are left to approve it.",
+    "reviewer_needed": "If {names:or} requests {rule:request}, it cannot be approved, because a phone can "
+    "approve only after someone other than the requester has approved on a computer.",
     "indispensable_approvers": "A regular release of {products:products} is not possible if {names:or} is "
     "unavailable.",
     "unused_role": "No rule uses the {role} role of {names:and}, so no release needs that role's approval. "

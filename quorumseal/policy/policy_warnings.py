@@ -17,6 +17,7 @@ from quorumseal.policy.satisfiability import (
     can_reach_quorum,
     indispensable_approvers,
     requesters_needed_to_approve,
+    requesters_without_reviewer,
     rules_for,
 )
 from quorumseal.statements.policy_settings import PUBLISHERS
@@ -99,6 +100,8 @@ def _rule_warnings(policy: Policy) -> Iterator[PolicyNotice]:
             yield notice("too_few_keys", rule=rule)
         elif names := requesters_needed_to_approve(rule, with_keys):
             yield notice("requester_needed", names=names, rule=rule)
+        elif names := requesters_without_reviewer(rule, with_keys):
+            yield notice("reviewer_needed", names=names, rule=rule)
         elif rule.action is Action.RELEASE and (names := indispensable_approvers(rule, with_keys)):
             yield notice("indispensable_approvers", names=names, products=rule.products)
     for rule in rules_for(Action.RELEASE, policy.rules):

@@ -55,6 +55,23 @@ def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[
     return [name for name in indispensable if name in requesters]
 
 
+def requesters_without_reviewer(rule: Rule, signers: Iterable[Signer]) -> list[str]:
+    """Return the people whose requests need a phone, which would have only their own review to rely on."""
+    listed = list(signers)
+    with_agents = [signer for signer in listed if not all(key.is_passkey for key in signer.keys)]
+    reviewers = {signer.name for signer in with_agents if not signer.machine and can_approve(signer, rule)}
+    if rule.action is Action.BREAK_GLASS:  # A passkey never approves one (specification rule C6).
+        return []
+    return [
+        name
+        for name in requesters_of(rule, listed)
+        if reviewers <= {name}
+        and not can_reach_quorum(
+            rule, (own for own in with_agents if rule.requester_counts or own.name != name)
+        )
+    ]
+
+
 def indispensable_approvers(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the signers without whom a rule's quorum cannot be reached.
 

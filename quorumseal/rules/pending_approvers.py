@@ -2,6 +2,10 @@
 """Works out who can still approve or veto an open request, and who should be notified now.
 
 Approvals by blocked keys do not count, and a signer whose keys are all blocked is not expected to decide.
+
+A phone inspects nothing, and shows the findings that other approvers signed. A requester could sign harmless
+findings for a malicious release, so a passkey may approve only after an *independent review*: an approval
+with a signing key by an eligible person who is not a requester. Verifiers do not enforce this rule.
 """
 
 from collections.abc import Mapping, Set
@@ -11,7 +15,7 @@ from quorumseal.kernel.ceremony import Ceremony, SignedDecision
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key, Signer
-from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.kernel.tally import MAX_SEATS_IN_SMALL_QUORUM, MIN_NON_PASSKEY_APPROVERS, Tally, count
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
@@ -38,8 +42,26 @@ def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
 def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     """Return the signers who are currently invited to approve, for each role in the quorum.
 
-    The policy's approval order can delay a role's invitation, but only for a regular release.
+    The policy's approval order can delay a role's invitation, but only for a regular release. If phones would
+    wait for an independent review to which nobody is invited, everyone who could provide that review is
+    invited instead of the phones, even if their role is complete or comes later in the order.
     """
+    ceremony, invited = ceremony_state.ceremony, _invited_in_order(ceremony_state, state)
+    names = {name for in_role in invited.values() for name in in_role}
+    phones = names - _signers_with_agents(ceremony, state.blocked)
+    if not phones or has_independent_review(ceremony, state.blocked):
+        return invited
+    reviewers = possible_reviewers(ceremony, state.blocked)
+    if names & reviewers:
+        return invited
+    signers = [signer for signer in ceremony.policy.signers if signer.name in reviewers]
+    return {
+        role: tuple(sorted({*in_role} - phones | {signer.name for signer in signers if role in signer.roles}))
+        for role, in_role in invited.items()
+    }
+
+
+def _invited_in_order(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     seats = tally_of(ceremony_state.ceremony, state.blocked).seats
     awaited = {role_tally.role: () if ceremony_state.ending else role_tally.awaited for role_tally in seats}
     if ceremony_state.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
@@ -60,20 +82,34 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
 
     A passkey approval counts only after enough people have approved with their agents (specification rule
     C6), so signers who have only a passkey are left out until then. The exception is when no invited signer
-    has an agent, because an approval order that starts with passkey users would otherwise wait forever.
+    has an agent, because an approval order that starts with passkey users would otherwise wait forever. They
+    are always left out until there is an independent review.
     """
     policy, rule = ceremony_state.policy, ceremony_state.ceremony.rule
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)
-    keys = ((signer.name, key) for signer in policy.signers for key in signer.keys)
-    with_agents = invited & {name for name, key in keys if _is_usable_signing_key(key, state.blocked)}
-    reviewers = policy.persons & {
-        decision.decision.signer
-        for decision in ceremony_state.decisions
-        if isinstance(decision.decision, Approval) and _is_usable_signing_key(decision.key, state.blocked)
-    }
+    with_agents = invited & _signers_with_agents(ceremony_state.ceremony, state.blocked)
+    if not has_independent_review(ceremony_state.ceremony, state.blocked):
+        return with_agents
+    reviewers = policy.persons & _approvers_with_agents(ceremony_state.ceremony, state.blocked)
     is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
     has_enough_reviewers = len(reviewers) >= (1 if is_small else MIN_NON_PASSKEY_APPROVERS)
     return invited if has_enough_reviewers or not with_agents else with_agents
+
+
+def possible_reviewers(ceremony: Ceremony, blocked: Set[str]) -> frozenset[str]:
+    """Return the people whose approval with a signing key is, or would be, an independent review."""
+    roles = {requirement.role for requirement in (ceremony.rule.quorum if ceremony.rule else ())}
+    eligible = ceremony.policy.persons & {
+        signer.name for signer in ceremony.policy.signers if signer.roles & roles
+    }
+    decisions = (signed.decision for signed in ceremony.decisions)
+    objectors = {decision.signer for decision in decisions if isinstance(decision, Rejection)}
+    return (eligible - ceremony.request.requesters - objectors) & _signers_with_agents(ceremony, blocked)
+
+
+def has_independent_review(ceremony: Ceremony, blocked: Set[str]) -> bool:
+    """Return whether a request has the review without which no passkey may approve it."""
+    return bool(possible_reviewers(ceremony, blocked) & _approvers_with_agents(ceremony, blocked))
 
 
 def find_passkey_page(name: str, ceremony: CeremonyState, state: LogState) -> str | None:
@@ -101,6 +137,7 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
     """
     request, rule = ceremony.request, ceremony.rule
     checks = frozenset(check for requirement in (rule.quorum if rule else ()) for check in requirement.checks)
+    allows_passkeys = bool(possible_reviewers(ceremony, blocked))
     possible_approvals = (
         SignedDecision(
             decision=Approval(
@@ -114,6 +151,7 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
         )
         for signer in ceremony.policy.signers
         for key in _approving_keys(signer, ceremony, blocked)
+        if allows_passkeys or not key.is_passkey
     )
     return count(
         replace(ceremony, decisions=(*ceremony.decisions, *possible_approvals)), ceremony.policy, blocked
@@ -123,6 +161,19 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
 def _approving_keys(signer: Signer, ceremony: Ceremony, blocked: Set[str]) -> list[Key]:
     allows_passkeys = ceremony.request.action is not Action.BREAK_GLASS  # C6
     return [key for key in signer.keys if key.id not in blocked and (allows_passkeys or not key.is_passkey)]
+
+
+def _signers_with_agents(ceremony: Ceremony, blocked: Set[str]) -> set[str]:
+    keys = ((signer.name, key) for signer in ceremony.policy.signers for key in signer.keys)
+    return {name for name, key in keys if _is_usable_signing_key(key, blocked)}
+
+
+def _approvers_with_agents(ceremony: Ceremony, blocked: Set[str]) -> set[str]:
+    return {
+        signed.decision.signer
+        for signed in ceremony.decisions
+        if isinstance(signed.decision, Approval) and _is_usable_signing_key(signed.key, blocked)
+    }
 
 
 def _is_usable_signing_key(key: Key, blocked: Set[str]) -> bool:

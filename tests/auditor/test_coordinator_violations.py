@@ -131,6 +131,11 @@ ATTACKS = [
         "carol's approval of widget@1.0, although the deadline had passed",
     ),
     (count_blocked_key, "admitted committed", "using an approval from a blocked key"),
+    (
+        lambda org: force_approvals(org, org.submit_request(), "bob/phone"),
+        "admitted",
+        "a passkey approved before anyone but the requester had approved on a computer",
+    ),
     (exceed_quota, "admitted", "the quota of break-glass releases was used up"),
     (take_other_bytes, "admitted", "approved with different files"),
     (withhold_commit, "withheld", "withheld the commit entry for widget@1.0"),

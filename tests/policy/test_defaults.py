@@ -12,7 +12,7 @@ from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_warnings import find_warnings
-from tests.harness.documents import DAY, START
+from tests.harness.documents import DAY, START, need, rule, signer
 from tests.policy.harness import FILE, error_of
 
 ANY_TWO = "any 2 people"
@@ -129,6 +129,29 @@ ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
 def test_each_policy_weakness_produces_its_warning(old: str, new: str, message: str) -> None:
     warnings = find_warnings(*founded(FILE.replace(old, new)), at=START + DAY)
     assert any(message in text for text in notice_texts(warnings))
+
+
+@pytest.mark.parametrize(
+    ("others", "requester_counts", "action", "requesters"),
+    [
+        ("pia/phone", True, "release", "alice"),
+        ("pia/phone quinn/phone", False, "revoke", "alice"),
+        ("pia/phone bob", True, "release", None),
+        ("pia/phone", True, "break-glass", None),
+    ],
+)
+def test_a_policy_warns_if_a_phone_would_have_only_the_requesters_review(
+    others: str, requester_counts: bool, action: str, requesters: str | None
+) -> None:
+    root, policy = founded(FILE)
+    signers = (
+        signer("alice", "engineering managers"),
+        *(signer(name, "engineering") for name in others.split()),
+    )
+    rules = (rule(action, (need("engineering", 2),), "managers", requester_counts=requester_counts),)
+    texts = notice_texts(find_warnings(root, replace(policy, signers=signers, rules=rules), at=START))
+    warned = [text.split()[1] for text in texts if "because a phone can approve only after" in text]
+    assert warned == ([requesters] if requesters else [])
 
 
 def test_the_policy_summary_describes_every_part_of_the_policy() -> None:

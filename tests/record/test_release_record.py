@@ -15,7 +15,18 @@ from quorumseal.record.request_summary import RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import DecisionNotes, Evidence, Extension, Reminder, Report
-from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
+from tests.harness.documents import (
+    DAY,
+    HOUR,
+    MINUTE,
+    START,
+    approval,
+    need,
+    rejection,
+    revoked_keys,
+    rule,
+    subject,
+)
 from tests.harness.findings import BUILT, SCRIPT, org_with_findings
 from tests.harness.in_memory_org import POLICY, ROLES, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, owner
@@ -294,7 +305,7 @@ def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
 
 def test_a_finding_is_attributed_to_a_passkey_approver_only_if_nobody_else_signed_it() -> None:
     org = org_with_findings()
-    org.approve(org.approve(org.submit_request(), "bob/phone"), "carol")
+    org.approve(org.submit_request(), "carol bob/phone")
     (request,) = org.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
         assert (
@@ -346,9 +357,9 @@ def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> No
 def test_a_record_names_the_key_type_of_the_approval_that_counts_toward_the_quorum(
     labels: str, kind: str
 ) -> None:
-    org = org_with_findings()
+    org = InMemoryOrg(rules=(rule("release", (need("engineering", 2), need("security")), "managers"),))
     asked = org.submit_request()
-    for label in (*labels.split(), "carol"):
+    for label in ("alice", *labels.split(), "carol"):
         org.wait(MINUTE)  # Otherwise, a signer's second approval would be a duplicate of the first.
         org.approve(asked, label)
     assert dict(org.record().request(asked.digest).key_kinds)["bob"].text == kind

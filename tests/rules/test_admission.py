@@ -179,7 +179,7 @@ def test_new_release_requests_are_refused_while_too_many_commits_are_unwitnessed
     [
         ("carol", {"checks": "scan"}, OK),
         ("carol", {}, "decision.checks"),
-        ("bob/phone", {}, OK),
+        ("bob/phone", {}, "decision.unreviewed"),
         ("dan", {"checks": "scan"}, "decision.not_allowed requester"),
         ("rita", {}, "decision.not_allowed no_role"),
         ("alice", {"roles": "security"}, "decision.not_allowed no_role"),
@@ -203,7 +203,7 @@ def test_a_second_approval_by_a_signer_is_refused_unless_it_upgrades_a_passkey_a
     org = InMemoryOrg()
     asked = org.submit_request()
     answers = []
-    for by in ("bob/phone", "bob/phone", "alice", "alice", "bob", "bob", "bob/phone"):
+    for by in ("alice", "alice", "bob/phone", "bob/phone", "bob", "bob", "bob/phone"):
         org.wait(MINUTE)
         answers.append(approves(org, asked, by))
     assert answers == [OK, "decision.repeated"] * 3 + ["decision.repeated"]

@@ -28,10 +28,10 @@ from tests.rules.submission_helpers import approves
 def interrupt(
     org: InMemoryOrg, by: str = "rita", approver: str = "alice", **changes: Any
 ) -> tuple[Request, str]:
-    """Return a request that was approved once and then interrupted, and the digest of that approval."""
+    """Return a request that was interrupted before its quorum, and the digest of its last approval."""
     request = org.approve(org.submit_request(by), approver)
     org.change(**changes)
-    return request, org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
+    return request, org.ceremony_state_of(request).ceremony.decisions[-1].decision.digest
 
 
 def renewal_error(org: InMemoryOrg, request: Request, original: str, by: str = "alice") -> object:
@@ -135,9 +135,9 @@ def test_a_rejection_of_the_resumed_request_prevents_renewal() -> None:
     ("approver", "renewer"), [("bob/phone", "bob"), ("bob/phone", "bob/phone"), ("bob", "alice")]
 )
 def test_only_the_agent_key_that_approved_can_renew(approver: str, renewer: str) -> None:
-    org = InMemoryOrg()
-    request, original = interrupt(org, approver=approver)
-    assert renewal_error(org, org.resume(request), original, renewer) == "key"
+    org, reviewer = InMemoryOrg(), "alice" if "phone" in approver else ""  # A passkey needs a review first.
+    request, original = interrupt(org, approver=f"{reviewer} {approver}")
+    assert renewal_error(org, org.approve(org.resume(request), reviewer), original, renewer) == "key"
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests for when a signer who has only a passkey is notified, and for the link that they get."""
+"""Tests for when a passkey can approve, when its owner is notified, and which link they get."""
 
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.signers import Signer
+from quorumseal.kernel.statements import Request
+from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page
-from tests.harness.documents import need, rule, signer
+from tests.harness.documents import approval, need, rejection, rule, signer
+from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, InMemoryOrg
 
 
@@ -25,10 +29,11 @@ def org_of(engineers: int, approval_order: tuple[str, ...] = ()) -> InMemoryOrg:
         (3, (), "alice", "bob erin"),
         (3, (), "alice bob/phone", "erin"),
         (3, (), "alice bob", "erin pia"),
-        (2, ("product", "engineering"), "", "pia"),
+        (2, ("product", "engineering"), "", "alice bob erin"),
+        (2, ("product", "engineering"), "alice", "pia"),
     ],
 )
-def test_passkey_approvers_are_notified_after_an_agent_approval_or_if_no_agent_is_invited(
+def test_passkey_approvers_are_notified_after_enough_agent_approvals_or_when_it_is_their_turn(
     engineers: int, approval_order: tuple[str, ...], approved: str, asked: str
 ) -> None:
     org = org_of(engineers, approval_order)
@@ -43,3 +48,69 @@ def test_the_approval_page_url_is_found_only_for_a_signer_with_an_unblocked_pass
     assert [find_passkey_page(name, ceremony_state, org.state) for name in ("pia", "alice")] == [page, None]
     org.block("pia", "alice bob")
     assert find_passkey_page("pia", ceremony_state, org.state) is None
+
+
+def small_org(*others: Signer) -> InMemoryOrg:
+    """Return an organization in which alice, who requests, and pia's phone are a quorum of two."""
+    signers = (
+        signer("alice", "engineering"),
+        signer("pia/phone", "product"),
+        signer("carol", "security"),
+        *others,
+    )
+    quorum = (need("engineering"), need("product"))
+    return InMemoryOrg(
+        signers=signers, rules=(rule("release", quorum, "engineering", requester_counts=True),)
+    )
+
+
+def approve_on_phone(org: InMemoryOrg, asked: Request) -> None:
+    org.submit(approval("pia/phone", asked, org.now, "product"))
+
+
+def test_a_phone_cannot_approve_until_someone_other_than_the_requester_has_approved_with_an_agent() -> None:
+    org = small_org(signer("bob", "engineering"))
+    asked = org.approve(org.submit_request(by="alice"), "alice")
+    size = org.state.size
+    assert (error_of(approve_on_phone, org, asked).code, org.state.size) == ("decision.unreviewed", size)
+    # The engineering role is complete, but bob must still be asked, or nobody would be.
+    assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"bob"}
+    org.approve(asked, "bob")
+    assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"pia"}
+    approve_on_phone(org, asked)
+    assert org.ceremony_state_of(asked).is_committed
+
+
+@pytest.mark.parametrize("how", ["blocked", "rejected"])
+def test_a_review_no_longer_counts_after_its_key_is_blocked_or_its_signer_rejects(how: str) -> None:
+    org = small_org(signer("bob", "engineering"), signer("dan", "engineering"))
+    asked = org.approve(org.submit_request(by="alice"), "alice bob")
+    if how == "blocked":
+        org.block("bob", "alice carol")
+    else:
+        org.submit(rejection("bob", asked, org.now, "engineering"))
+    assert error_of(approve_on_phone, org, asked).code == "decision.unreviewed"
+    assert approvers_to_notify(org.ceremony_state_of(asked), org.state) == {"dan"}
+
+
+def test_a_request_that_only_the_requester_could_review_for_a_phone_is_unreachable() -> None:
+    assert (
+        error_of(small_org(signer("bob", "security")).submit_request, by="alice").code_and_cause
+        == "request.unreachable unreviewed"
+    )
+
+
+def test_a_request_ends_if_its_only_possible_reviewer_rejects_it() -> None:
+    org = small_org(signer("bob", "engineering"))
+    asked = org.approve(org.submit_request(by="alice"), "alice")
+    org.submit(rejection("bob", asked, org.now, "engineering"))
+    assert org.ceremony_state_of(asked).ending is EndReason.REJECTED
+
+
+def test_a_machine_signers_approval_is_not_a_review() -> None:
+    signers = (*POLICY.signers, signer("scan", "scanners", machine=True), signer("pia/phone", "product"))
+    quorum = (need("engineering"), need("scanners"), need("product"))
+    org = InMemoryOrg(signers=signers, rules=(rule("release", quorum, REQUESTER_ROLES),))
+    asked = org.submit_request()
+    org.submit(approval("scan", asked, org.now, "scanners"))
+    assert error_of(approve_on_phone, org, asked).code == "decision.unreviewed"

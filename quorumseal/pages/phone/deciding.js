@@ -70,8 +70,10 @@ function* drawVerdicts(task, warnings) {
   if (action == 'break-glass') yield verdict('warning', 'Emergency release without the regular approvals', `It is valid for up to ${duration}. You cannot approve it on a phone.`)
   if (task.flaws.includes(UPGRADE)) yield verdict('critical', 'You cannot approve this request here', 'This page needs an upgrade. You can still reject the request.')
   else if (task.flaws.length) yield verdict('critical', 'You cannot approve this request here', 'The data from the coordinator failed verification. Tell your colleagues.')
+  else if (!reviewers.length && action != 'break-glass') yield verdict('waiting', 'You cannot approve this request yet',
+    'Someone other than the requester must first approve it on a computer. You can reject it now.')
   else if (warnings.length && action != 'break-glass') {
-    const accepting = namesOf(reviewsOf(task).filter(review => foundIn(review).some(isWarning)))
+    const accepting = namesOf(agentApprovalsOf(task).filter(review => foundIn(review).some(isWarning)))
     yield verdict(warnings[0].severity, `This request has ${countOf(warnings.length, 'warning')}`, 'Talk to the requester before you approve. '
       + (accepting.length ? `${listNames(accepting)} approved anyway.` : 'A phone cannot inspect the files.'))
   } else if (action == 'release') yield verdict('unknown', `Reviewed by ${listNames(reviewers)}`, DISCLAIMER)
@@ -123,7 +125,7 @@ function drawFullRequest({request, digest}) {
 
 function offerDecisions(task, shown, warnings) {
   const {action} = task.request, isAsked = eligibleRoles(task, task.reader).length > 0
-  const mayApprove = isAsked && action != 'break-glass' && !task.flaws.length && !ownDecision(task, 'approval')
+  const mayApprove = isAsked && action != 'break-glass' && !task.flaws.length && reviewsOf(task).length && !ownDecision(task, 'approval')
   if (isAsked || hasVeto(task) || requestersOf(task.request).includes(task.reader.name)) {
     offer(`${rejectLabel(task)}…`, () => askRejection(task), warnings.length || !mayApprove ? 'main' : '')
   } else setStatus('You do not have a role that can approve or reject this request.')

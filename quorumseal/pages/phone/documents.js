@@ -148,6 +148,7 @@ const ERROR_MESSAGES = {
   'ceremony.expired': 'This request has expired, so your decision was not recorded.',
   'decision.repeated': 'You have already approved this request.',
   'decision.final': 'You have already rejected this request, and a rejection cannot be undone.',
+  'decision.unreviewed': 'Your approval was not recorded, because someone other than the requester must first approve on a computer.',
   'decision.not_allowed no_role': 'You do not have a role that can approve or reject this request.',
   'statement.time': 'This device’s clock is ahead. Correct the time, and try again.',
   'invitation.used': 'This link has already been used. If you did not use it, tell the person who invited you immediately.',

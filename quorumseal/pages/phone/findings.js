@@ -30,12 +30,15 @@ function eligibleRoles({request, rule}, {name, roles}) {
   return isLeftOut ? [] : roles.filter(role => rule.quorum.some(need => need.role == role))
 }
 
-/** Return the approvals that a passkey approval relies on (C6): those by eligible people who did not use a passkey. */
-function reviewsOf(task) {
+/** Return the approvals that let a passkey approval count (C6): those by eligible people who did not use a passkey. */
+function agentApprovalsOf(task) {
   const rejecting = namesOf(task.decisions.filter(decision => decision.kind == 'rejection'))
   return task.decisions.filter(decision =>
     !decision.byPasskey && !decision.isMachine && !rejecting.includes(decision.name) && eligibleRoles(task, decision).length)
 }
+
+/** Return the reviews that the page relies on. A requester could sign harmless findings for a malicious release. */
+const reviewsOf = task => agentApprovalsOf(task).filter(({name}) => !requestersOf(task.request).includes(name))
 
 /** Return a decision's findings. Verified findings become claims, because ✓ marks only what this page has verified. */
 function foundIn({kind, findings, isReadable}) {
@@ -45,11 +48,10 @@ function foundIn({kind, findings, isReadable}) {
 }
 
 function* findOnThisPhone(task) {
-  const {request, rule, decisions} = task, reviews = reviewsOf(task), reviewers = namesOf(reviews)
+  const {request, rule, decisions} = task, reviews = agentApprovalsOf(task), reviewers = namesOf(reviews)
   const required = rule.quorum.reduce((sum, need) => sum + need.threshold, 0)
   for (const flaw of task.flaws) yield makeFinding('not-proved', 'critical', flaw)
-  if (!reviewers.length) yield makeFinding('too-few-looked', 'warning', 'No one has reviewed this request on a computer yet')
-  else if (reviewers.length == 1 && required > 2) yield makeFinding('too-few-looked', 'warning', `Only ${reviewers[0]} has reviewed this request on a computer`)
+  if (reviewsOf(task).length && reviewers.length == 1 && required > 2) yield makeFinding('too-few-looked', 'warning', `Only ${reviewers[0]} has reviewed this request on a computer`)
 
   const rejecting = namesOf(decisions.filter(decision => decision.kind == 'rejection'))
   if (rejecting.length) yield makeFinding('rejected', 'warning', `${listNames(rejecting)} rejected this request`)
@@ -87,8 +89,8 @@ function gatherFindings(task) {
 
 /** Return the findings attachment for an approval. It records what the page showed, and whose reviews that came from. Those reviews have all the details. */
 function writeFindings(task, shown) {
-  const reviewers = namesOf(reviewsOf(task)), all = shown.map(({by, ...finding}) => ({...finding, details: finding.details.slice(0, MAX_DETAILS)}))
-  const last = [makeFinding('on-phone', 'fact', `Reviewed on a phone, which showed the findings of ${listNames(reviewers) || 'no other approver'}`)]
+  const reviewers = namesOf(agentApprovalsOf(task)), all = shown.map(({by, ...finding}) => ({...finding, details: finding.details.slice(0, MAX_DETAILS)}))
+  const last = [makeFinding('on-phone', 'fact', `Reviewed on a phone, which showed the findings of ${listNames(reviewers)}`)]
   if (all.length >= MAX_FINDINGS) {
     const omitted = all.splice(MAX_FINDINGS - 2)
     last.push(makeFinding('more-findings', isInformational(omitted[0]) ? 'fact' : omitted[0].severity, `${omitted.length} more findings were omitted`))

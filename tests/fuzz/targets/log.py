@@ -49,7 +49,7 @@ _MEMBERS: Final = ("alice", "bob", "carol", "rita", "ci", "bob/phone")
 _ORG: Final = InMemoryOrg(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
 _RELEASED: Final = _ORG.release()
 _BUNDLE: Final = _ORG.bundle(_RELEASED)
-_OPEN: Final[Request] = _ORG.submit_request(version="2.0")
+_OPEN: Final[Request] = _ORG.approve(_ORG.submit_request(version="2.0"), "alice")
 
 
 def _check_still_readable(state: LogState, store: MemoryStore) -> None:

@@ -66,7 +66,7 @@ def test_an_approval_of_another_request_is_not_shown_as_a_review(
     other = approval("alice", acme.submit_request(), now(), "engineering").to_json()
     phone.lie(lambda said: said["decisions"].append(other))
     phone.open(acme.submit_request())
-    assert ("No one has reviewed this request" in phone.words, phone.buttons) == (True, ["Reject…"])
+    assert ("Decisions" in phone.words, phone.buttons) == (False, ["Reject…"])
 
 
 def test_a_request_or_policy_that_does_not_match_the_link_is_not_shown(
@@ -348,7 +348,7 @@ def test_unknown_policy_or_request_fields_leave_only_the_reject_button(
         "root": b64encode(write_payload(acme.org.state.root)).decode(),
         "policy": b64encode(write_payload(policy)).decode(),
         "request": sign(asked, "rita").to_json(),
-        "decisions": [],
+        "decisions": [approval("alice", asked, now(), "engineering").to_json()],
         "state": "open",
     }
     headers = {"access-control-allow-origin": PAGE}
@@ -396,7 +396,7 @@ def test_the_page_names_the_targets_of_the_signed_policy(
         "root": b64encode(write_payload(acme.org.state.root)).decode(),
         "policy": b64encode(write_payload(policy)).decode(),
         "request": sign(asked, "rita").to_json(),
-        "decisions": [],
+        "decisions": [approval("alice", asked, now(), "engineering").to_json()],
         "state": "open",
     }
     headers = {"access-control-allow-origin": PAGE}

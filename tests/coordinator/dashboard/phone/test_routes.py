@@ -167,7 +167,7 @@ def test_stalled_request_bodies_do_not_block_a_decision(acme: PhoneRelay) -> Non
     with ExitStack() as stack:
         for _ in range(300):
             stack.enter_context(socket.create_connection(("127.0.0.1", acme.port))).sendall(head.encode())
-        assert call(acme, "decisions", approval("pia/phone", acme.submit_request(), now(), "product")) == {}
+        assert call(acme, "decisions", approval("pia/phone", acme.clean_request(), now(), "product")) == {}
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     team: ProcessOrg, pages: str, new_phone: Phone, receiver: MailReceiver
 ) -> None:
     phone, page = new_phone, new_phone.origin
-    team.create_organization({"alice": "engineering", "bob": "security"}).stop()
+    team.create_organization({"alice": "engineering", "dan": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=page, port=receiver.port))
     team.serve()
@@ -42,6 +42,7 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     team.sign_proposal("bob")
 
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
+    team.run("dan", "approve widget@1.0 --yes")  # The phone cannot rely on alice, who is the requester.
     before = phone.signatures
     phone.open(emailed_link(receiver, "pia", "widget 1.0"))  # one: the link
     phone.tap("Approve", "waiting for a witness")  # two: the button

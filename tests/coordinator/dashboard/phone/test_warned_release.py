@@ -27,8 +27,8 @@ BOTH = ("alice approved (accepted 2 warnings)", "pia approved (accepted 2 warnin
 
 
 def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
-    """A release needs alice, and bob or pia, who has only her phone."""
-    team.create_organization({"alice": "engineering", "bob": "security"}).stop()
+    """A release needs alice or dan, and bob or pia, who has only her phone."""
+    team.create_organization({"alice": "engineering", "dan": "engineering", "bob": "security"}).stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=phone.origin, port=port))
     team.serve()
@@ -60,11 +60,12 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
     phone = new_phone
     with mail_receiver() as receiver:
         found(team, pages, phone, receiver.port)
-        for name in ("alice", "bob"):
+        for name in ("alice", "dan", "bob"):
             (team.computer(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
         (team.computer("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
         line = f"request widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
         assert_shows(team.run("alice", line).text, *FOUND, "accepting 2 warnings")
+        team.run("dan", f"approve widget@1.0 {DESPITE} 'Called alice.'")
 
         asked = mail_to("pia", receiver, "Please review widget 1.0")
         assert_shows(asked, *KINDS, "alice approved and accepted 2 warnings")
@@ -72,7 +73,7 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
         assert "use the link in your notification" in phone.words
         assert phone.origin not in phone.tab.evaluate("document.documentElement.outerHTML")
         phone.open(re.findall(rf"{phone.origin}/#\S+", asked)[0])
-        assert_shows(phone.words, *FOUND, "alice approved anyway")
+        assert_shows(phone.words, *FOUND, "alice and dan approved anyway")
         phone.tap("Approve anyway…", "Warnings that you accept")
         phone.write("Called bob.")
         phone.tap("Accept 2 warnings and approve", "You approved")
@@ -91,7 +92,7 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
         team.run("bob", "audit export pack")
         pack = team.computer("bob") / "pack"
         (row,) = csv.DictReader((pack / "tables/warnings.csv").read_text().splitlines())
-        assert (row["accepted_by"], row["accepted_warnings"]) == ("alice; pia", "; ".join(CODES))
+        assert (row["accepted_by"], row["accepted_warnings"]) == ("alice; dan; pia", "; ".join(CODES))
         (packed,) = pack.glob("pages/release-*.html")
         for address in (f"http://{pages}/releases/widget/1.0", packed.as_uri()):
             phone.tab.goto(address)
