@@ -2,6 +2,8 @@
 """Runs the services of ``compose.yaml`` as processes on loopback, including a real Caddy."""
 
 import os
+import re
+import secrets
 import shlex
 import shutil
 import ssl
@@ -22,7 +24,7 @@ from tests.harness.waiting import eventually
 
 CONTAINER: Final = Path(__file__).resolve().parents[2] / "deploy" / "container"
 SERVICES: Final = yaml.safe_load((CONTAINER / "compose.yaml").read_text())["services"]
-PASSWORD: Final = "correct horse"
+PASSWORD: Final = secrets.token_hex(16)
 needs_caddy = pytest.mark.skipif(not shutil.which("caddy"), reason="the Caddyfile, for lack of caddy")
 
 
@@ -44,6 +46,7 @@ class Deployment:
         self.published = team.computer(OPERATOR) / "published"
         self.authority = team.computer("caddy") / "caddy/pki/authorities/local/root.crt"
         """The root certificate of Caddy's internal certificate authority."""
+        self.caddy_pid = 0
 
     def init_command(self, arguments: str) -> str:
         """Return the ``quorumseal`` arguments that ``docker compose run init ARGUMENTS`` would run."""
@@ -53,16 +56,19 @@ class Deployment:
         return f"{line} {arguments} --address {self.team.address}"
 
     @contextmanager
-    def running_caddy(self) -> Iterator[None]:
+    def running_caddy(self, password: str = PASSWORD) -> Iterator[None]:
         """Run Caddy with the shipped Caddyfile, and make the team's computers trust its certificate.
 
-        Only global options are added. They keep Caddy on loopback and out of the system's trust store.
+        The password is hashed as in the guide. Only global options are added. They keep Caddy on loopback and
+        out of the system's trust store.
         """
         directory = self.team.computer("caddy")
         local = "default_bind 127.0.0.1\nlocal_certs\nskip_install_trust\nauto_https disable_redirects"
         text = (CONTAINER / "Caddyfile").read_text().replace("admin off", f"admin off\n{local}")
         (directory / "Caddyfile").write_text(text)
-        password_hash = subprocess.check_output(["caddy", "hash-password"], input=f"{PASSWORD}\n", text=True)
+        guide = (CONTAINER.parents[1] / "docs/how-to/deploy.md").read_text()
+        (hashing,) = re.findall(r"caddy:2 (caddy hash-password.*)", guide)
+        password_hash = subprocess.check_output(hashing.split(), input=f"{password}\n", text=True)
         variables = {
             "HOST": self.host,
             "PASSWORD_HASH": password_hash.strip(),
@@ -79,6 +85,7 @@ class Deployment:
             try:
                 eventually(lambda: caddy.poll() is not None or self._is_listening())
                 assert caddy.poll() is None, log.read_text()
+                self.caddy_pid = caddy.pid
                 self.team.environment["SSL_CERT_FILE"] = str(self.authority)
                 yield
             finally:

@@ -2,6 +2,7 @@
 """Runs the shipped Caddyfile in a real Caddy, in front of a coordinator that ``init --url`` configured."""
 
 import json
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -56,6 +57,32 @@ def test_bundles_are_public_and_the_dashboard_needs_the_password(deployment: Dep
         assert unknown.headers["Access-Control-Allow-Origin"] == APPROVAL_PAGE
         posted = fetch("/phone/decisions", headers=origin, body=b"[" * 100)
         assert json.loads(posted.body) == {"code": "statement.too_large"}
+
+
+def test_wrong_logins_never_reach_a_slow_hash(team: ProcessOrg) -> None:
+    deployment = Deployment(team)
+
+    def cpu_ticks() -> int:
+        return int(Path(f"/proc/{deployment.caddy_pid}/stat").read_text().split()[13])
+
+    def basic(login: str) -> dict[str, str]:
+        return {"Authorization": f"Basic {b64encode(login.encode()).decode()}"}
+
+    logins = "team:wrong", f"team:{'0' * 32}", f"nobody:{'1' * 32}", f"teams:{'2' * 32}"
+    # Caddy takes the login from the first of two headers, but its header matcher accepts either of them.
+    two_headers = basic("nobody:x") | {"authorization": basic(f"team:{'3' * 32}")["Authorization"]}
+    with deployment.running_caddy():
+        before = cpu_ticks()
+        responses = [deployment.fetch("/", headers=sent) for sent in (*map(basic, logins), two_headers, {})]
+        assert cpu_ticks() - before < 40, "Caddy's default hash takes about 100 ticks for each login"
+    for response in responses:
+        assert (response.status, response.headers["WWW-Authenticate"]) == (401, 'Basic realm="restricted"')
+
+
+def test_a_short_password_is_refused_even_if_it_is_correct(team: ProcessOrg) -> None:
+    deployment = Deployment(team)
+    with deployment.running_caddy(PASSWORD[:31]):
+        assert deployment.fetch("/releases", password=PASSWORD[:31]).status == 401
 
 
 def test_a_new_trust_file_learns_of_a_revocation_by_default(deployment: Deployment) -> None:

@@ -37,7 +37,7 @@ def test_the_unit_files_pass_systemd_analyze_verify(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_compose_file_and_prometheus_rules_pass_their_validators(tmp_path: Path) -> None:
-    (tmp_path / ".env").write_text("HOST=releases.acme.example\nPASSWORD_HASH='$2a$14$example'\n")
+    (tmp_path / ".env").write_text("HOST=releases.acme.example\nPASSWORD_HASH='$2a$04$example'\n")
     files = "--file", DEPLOY / "container" / "compose.yaml", "--env-file", tmp_path / ".env"
     assert judge("docker-compose", *files, "--profile", "setup", "config", "--quiet") == ""
     judge("promtool", "check", "rules", DEPLOY / "monitoring" / "prometheus.rules.yml")
