@@ -121,6 +121,8 @@ def test_the_npm_commands_publish_and_then_deprecate_a_version(team: ProcessOrg)
     with running_verdaccio(team.computer("npm")) as npm:
         npm.log_in(server)
         assert guide.block("text") in run_target(server, *target["command"][1:], build_tarball(server)).out
+        fixed = build_tarball(server, "1.0.1")
+        assert run_target(server, *target["command"][1:], fixed, version="1.0.1").exit == 0
         assert run_target(server, *target["withdraw"][1:]).exit == 0
         assert b'"deprecated"' in npm.call("@acme%2Fwidget")
 

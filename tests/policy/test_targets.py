@@ -8,16 +8,21 @@ import pytest
 from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.policy.policy_diff import compare_policies
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
+from quorumseal.policy.proposal_checks import check_change
 from tests.harness.documents import names
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.policy.harness import (
     FILE,
     apply_edit,
+    context_of,
     error_of,
     first_proposal,
     org_from_file,
+    with_signatures,
 )
 
 WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["publishers"]')
@@ -43,6 +48,30 @@ def test_targets_survive_a_round_trip() -> None:
     config = read_policy_config(WITH + more)
     assert read_policy_config(write_policy_config(config)) == config
     assert [target.name for target in config.settings.targets or ()] == ["a.b", "widget-pypi"]
+
+
+def change_to(org: InMemoryOrg, file: str) -> None:
+    """Check a policy file as a signer would, and adopt it."""
+    proposal = draft_change(read_policy_config(file), PolicyEditOptions(), (), context_of(org), at=org.now)
+    check_change(proposal, context_of(org), at=org.now)
+    org.adopt(with_signatures(org, proposal))
+
+
+@pytest.mark.parametrize("between", [WITH, WITHOUT], ids=["directly", "after its removal"])
+@pytest.mark.parametrize(
+    ("was", "now"),
+    [
+        ("pypi:widget", "pypi:other"),
+        ('location = "pypi:widget"', ""),
+        ('product = "widget"', 'product = "gadget"'),
+    ],
+)
+def test_a_target_keeps_its_product_and_location(between: str, was: str, now: str) -> None:
+    org = org_from_file(WITH)
+    change_to(org, between)
+    assert "cannot be moved" in error_of(lambda: change_to(org, WITH.replace(was, now)))
+    change_to(org, WITH.replace(was, now).replace("widget-pypi", "renamed"))
+    change_to(org, WITH.replace(".tar.gz", ".zip"))
 
 
 def test_a_setting_that_is_false_is_the_same_as_an_omitted_setting() -> None:
@@ -111,6 +140,7 @@ def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentia
         ('veto = ["security"]', 'veto = ["publishers"]', "but its role publishers can"),
         ('duration = "2d"', 'requesters = ["publishers"]', "but its role publishers can"),
         ("pypi:widget", "git:https://alice:hunter2@acme.example", "without credentials"),
+        ("pypi:widget", "oci:acme.example/widget", "needs staging instead of files"),
         ("pypi:widget", "crates:widget", "crates: location, which is no longer supported"),
         ("pypi:widget", "github:acme/widget", "github: location, which is no longer supported"),
         ("widget-{version}", "../widget", "must look like widget-{version}-*.whl"),

@@ -56,6 +56,9 @@ find_staged() { # Prints the ID under which this version is staged, if it is.
         fail "npm could not list the staged versions. Check that npm and the registry support staging."
 }
 
+notice="This release was revoked. Do not install it."
+is_deprecated() { [ "$(npm view "$package@$version" deprecated 2>/dev/null)" = "$notice" ]; }
+
 compare() { # Prints how the published version, which is in $scratch/found, differs from the approved one.
     cmp -s ./*.tgz "$tarball" || echo "  The tarball has other bytes."
     npm_package describe "$tarball" | "$QUORUMSEAL_PYTHON" -P -m signer_agent.publisher.npm_comparison "$tarball" ||
@@ -80,8 +83,6 @@ if [ "$action" = withdraw ]; then
     fi
     # A registry hides a private package from an expired token, so "not found" proves nothing. A version is
     # absent only if the registry accepts the token, and lists the package without that version.
-    notice="This release was revoked. Do not install it."
-    is_deprecated() { [ "$(npm view "$package@$version" deprecated 2>/dev/null)" = "$notice" ]; }
     is_deprecated || npm deprecate "$package@$version" "$notice" ||
         fail "npm could not deprecate $package@$version. Check the token with: npm whoami. A retry is safe."
     if ! fetch_published && grep -q '"code": "ETARGET"' ../answer && npm whoami >/dev/null; then
@@ -108,6 +109,10 @@ fi
 if fetch_published; then
     differences=$(compare)
     [ -z "$differences" ] || refuse_existing "The registry already has $package@$version" "$differences"
+    if is_deprecated; then # The version was withdrawn, and a quorum has since lifted its revocation.
+        { npm dist-tag add "$package@$version" "$(npm_tag)" && npm deprecate "$package@$version" ""; } ||
+            fail "npm could not undo the withdrawal of $package@$version. A retry is safe."
+    fi
 elif [ -n "$stage" ]; then
     # A registry does not show the metadata of a staged version, so only this attempt's own upload is trusted.
     id=$(find_staged)
@@ -115,8 +120,8 @@ elif [ -n "$stage" ]; then
         "must run \"npm stage reject $id\", and an approver then runs \"quorumseal publish" \
         "$QUORUMSEAL_PRODUCT@$version\"."
     id=$(npm_package upload "$tarball" "$(npm_tag)" stage) || fail "npm could not stage $package@$version."
-    npm stage download "$id" >/dev/null && cmp -s ./*.tgz "$tarball" ||
-        fail "The registry does not serve the staged $package@$version as it was uploaded."
+    npm stage download "$id" >/dev/null || fail "npm could not download the staged $package@$version."
+    cmp -s ./*.tgz "$tarball" || fail "The registry does not serve the staged $package@$version as it was uploaded."
     echo "Staged $package@$version. To publish it, a maintainer must run: npm stage approve $id"
     exit
 else
@@ -125,6 +130,7 @@ else
         sleep "$seconds"
         if fetch_published; then break; fi
     done
+    [ -n "$(ls)" ] || fail "The registry does not serve $package@$version yet. A retry is safe."
     differences=$(compare)
     [ -z "$differences" ] || fail "The registry does not serve $package@$version as it was uploaded:"$'\n'"$differences"
 fi

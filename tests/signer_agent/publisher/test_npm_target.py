@@ -101,6 +101,12 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         )
         assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]
 
+        # After a quorum has lifted the revocation, the publisher delivers the same files again.
+        tarball.write_bytes(approved)
+        assert run_target(tmp_path, "npm", "--access", "public", "@acme/widget", tarball).exit == 0
+        restored = json.loads(registry.call("@acme/widget"))
+        assert (restored["dist-tags"], restored["versions"]["1.0.0"].get("deprecated") or "") == (tags, "")
+
 
 @pytest.mark.parametrize(
     ("members", "message"),

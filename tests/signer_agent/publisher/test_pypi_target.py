@@ -54,7 +54,7 @@ def test_a_retry_after_a_crash_between_two_files_uploads_only_the_second(
 def test_an_existing_file_with_other_bytes_stops_every_upload(index: PythonIndex, tmp_path: Path) -> None:
     (index.packages / "widget-1.0.0.tar.gz").write_text("malware")
     result = run_target(tmp_path, "pypi", "widget", build_wheel(tmp_path), build_sdist(tmp_path))
-    assert (result.exit, "with other bytes" in result.err) == (REFUSED, True)
+    assert (result.exit, "widget-1.0.0.tar.gz has other bytes" in result.err) == (REFUSED, True)
     assert index.files() == {"widget-1.0.0.tar.gz": b"malware"}
 
 

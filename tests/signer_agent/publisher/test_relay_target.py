@@ -60,7 +60,7 @@ def test_a_release_becomes_one_tag_with_the_workflow_and_only_the_approved_files
     assert run_target(tmp_path, "relay", "pypi", "widget", relay, wheel, sdist).exit == 0
     build_wheel(tmp_path, files={"widget.py": "other"})
     other = run_target(tmp_path, "relay", "pypi", "widget", relay, wheel, sdist)
-    assert (other.exit, "with other files" in other.err) == (REFUSED, True)
+    assert (other.exit, f"M\t{wheel.name}" in other.err) == (REFUSED, True)
     assert git(tmp_path, f"ls-remote {relay}") == references
 
 
