@@ -2,6 +2,7 @@
 """Drafts the two changes that an operator can propose to the administrators: a new log key or a new log."""
 
 import os
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import add_second_key, create_key_file
 from quorumseal.policy.bootstrap import draft_log_change
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+from quorumseal.replay.discards import Loss
 
 
 def make_log_key(settings: CoordinatorSettings) -> str:
@@ -46,15 +48,24 @@ def _give_to_service(settings: CoordinatorSettings, name: str) -> str:
     return name
 
 
-def propose_log(
-    storage: Storage, key: Key, *, origin: str, also_blocked: frozenset[str] = frozenset()
-) -> None:
-    """Store an unsigned proposal to use ``key`` as the log key. A changed ``origin`` starts a new log."""
+def propose_log(storage: Storage, key: Key, *, origin: str, losses: Sequence[Loss] = ()) -> None:
+    """Store an unsigned proposal to use ``key`` as the log key.
+
+    A changed ``origin`` starts a new log, whose policy keeps the blocks and lists the versions in ``losses``.
+    """
+    blocked = frozenset(key_id for loss in losses for key_id in loss.keys)
+    discarded = frozenset(loss.release for loss in losses if loss.release)
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:
             raise QuorumsealError("coordinator.not_set_up")
         proposal = draft_log_change(
-            head.state, transaction, origin=origin, log_key=key, at=at, also_blocked=also_blocked
+            head.state,
+            transaction,
+            origin=origin,
+            log_key=key,
+            at=at,
+            also_blocked=blocked,
+            discarded=discarded,
         )
         put_drafted(transaction, proposal, at=at)

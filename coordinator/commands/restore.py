@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Restores the database from files. A backup replaces the database, and a log export adds entries to it.
+"""Restores the database from backups and log exports (see ``coordinator.log.recovery``).
 
 The restored database is then compared with the status files that consumers may already have. If a restored
 database were missing a published revocation, the coordinator would sign a fresh status file without it, and
@@ -8,17 +8,18 @@ that knows about the revocation is offline.
 """
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final
 
-from coordinator.log.backup import examine_backup, is_backup, restore_backup
+from coordinator.log.backup import is_backup, organization_of_backup
 from coordinator.log.head import LogHead, load_head
-from coordinator.log.log_import import import_log, organization_in
+from coordinator.log.log_import import organization_in
+from coordinator.log.recovery import RestoreResult, rebuild_database
 from coordinator.log.rollback_detector import MISSING_STATUS_KIND, excuse_witness, list_awaited
 from coordinator.membership.operator_changes import withdraw_drafted
 from coordinator.publishing.documents import STATUS_NAME
@@ -28,110 +29,52 @@ from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.errors import RESTORE
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.replay import index_keys
-from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_state import LogState, outcomes_of
-from quorumseal.rpc.transfer_files import Item, is_transfer_file, read_transfer_file
-from quorumseal.rpc.transport import LogPage
+from quorumseal.rpc.transfer_files import is_transfer_file, read_transfer_file
 from quorumseal.system.files import open_regular_file, read_bytes
 from quorumseal.terminal.formatting import count_text, names_text
-from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 
 _DESCRIPTION: Final = "the published status file"
 
 
-class RestoreResult(Frozen):
-    """The state of the database after a restore."""
-
-    head: LogHead | None
-    former: str | None = None
-    """Where the previous database was moved, if it was replaced."""
-    conflicting: tuple[Path, ...] = ()
-    """The log exports that were not imported, because they are from another side of a split view."""
-    also_blocked: frozenset[str] = frozenset()
-    """The IDs of the keys that are blocked in those exports."""
-
-    @property
-    def entries(self) -> int:
-        return 0 if self.head is None else self.head.state.size
-
-    def require_state(self) -> LogState:
-        """Return the log state, or raise an error if the restored database has an empty log."""
-        if self.head is None:
-            reason = "That backup was made before the organization was created"
-            raise UserFacingError("backup.unusable", reason, "Use a newer backup.")
-        return self.head.state
-
-
 def find_organization(files: Sequence[Path]) -> str:
-    """Return the organization that the files claim to belong to. The files can include at most one backup."""
+    """Return the organization that the files claim to belong to."""
     organization, *others = dict.fromkeys(map(_organization_of, files))
     if others:
         reason = f"These files belong to different organizations: {organization} and {others[0]}"
         raise UserFacingError("usage.arguments", reason, "Specify the files of only one organization.")
-    if sum(map(is_backup, files)) > 1:
-        raise UserFacingError("usage.arguments", "Only one backup can be restored", "Specify the newest one.")
     return organization
 
 
-def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool) -> RestoreResult:
-    """Restore the backup among ``files``, if there is one, and then import each log export.
+def restore(
+    settings: CoordinatorSettings, files: Sequence[Path], discarded: Sequence[Path], *, has_key: bool
+) -> RestoreResult:
+    """Restore the history that has everything in ``files`` and in the database, except for ``discarded``.
 
-    If ``has_key`` is true, an imported log must be signed with one of this coordinator's log keys. Otherwise,
-    nothing here proves that the log is authentic, and the policy administrators must confirm it when they
-    sign the proposal for a new log. In that case, an export that conflicts with the database contributes only
-    its key blocks, because the agents on both sides of a split view must be able to accept the new log.
+    If ``has_key`` is true, that history must be signed with one of this coordinator's log keys. Otherwise,
+    nothing here proves that it is authentic, and the policy administrators must confirm it when they sign the
+    proposal for a new log.
     """
-    former = None
-    for backup in filter(is_backup, files):
-        check_stopped(settings)
-        _, former = restore_backup(settings.database, backup, settings.organization)
 
     def check_own(head: LogHead) -> None:
         if has_key and head.state.policy.log.key not in settings.public_log_keys():
             raise other_log_key(settings)
 
-    # Import the longest export first, because a shorter export may end before the log key was rotated.
-    lengths = {path: _count_entries(path) for path in files if not is_backup(path)}
-    conflicts: dict[Path, UserFacingError] = {}
-    for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
-        with closing(Storage(settings.database, settings.organization, create=True)) as storage:
-            items = _showing_progress(copy, lengths[copy])
-            try:
-                import_log(storage, items, at=datetime.now(UTC), check=check_own)
-            except UserFacingError as error:
-                if has_key or error.code != "log.fork":
-                    raise
-                conflicts[copy] = error
-    sides = [(*_read_alone(copy, settings.organization), error) for copy, error in conflicts.items()]
-    with closing(Storage(settings.database, settings.organization)) as storage, storage.reading() as reader:
-        restored = RestoreResult(head=load_head(reader), former=former, conflicting=tuple(conflicts))
-        for side, outcomes, conflict in sides:
-            state = restored.require_state()
-            # Skipping the export must lose no policy, release, or revocation. The check of the policy also
-            # keeps a member from supplying blocks from an invented organization that has the same name.
-            if side.policy.digest not in state.policy.lineage or outcomes - {*outcomes_of(state, reader)}:
-                raise conflict
-            blocked = side.blocked & listed_keys(state.policy, state.root)
-            restored = replace(restored, also_blocked=restored.also_blocked | blocked)
-    return restored
-
-
-def _read_alone(copy: Path, organization: str) -> tuple[LogState, set[Outcome]]:
-    """Verify a log export in a temporary database, and return its last state and its outcomes."""
-    with (
-        TemporaryDirectory() as directory,
-        closing(Storage(str(Path(directory, "export.db")), organization, create=True)) as storage,
-    ):
-        state = import_log(storage, read_transfer_file(str(copy)), at=datetime.now(UTC)).state
-        with storage.reading() as reader:
-            return state, {*outcomes_of(state, reader)}
+    if not files and not discarded:
+        with (
+            closing(Storage(settings.database, settings.organization)) as storage,
+            storage.reading() as reader,
+        ):
+            return RestoreResult(head=load_head(reader))
+    if any(map(is_backup, files)):
+        check_stopped(settings)  # Fail before the replay, which can take minutes.
+    rebuild = partial(rebuild_database, check_head=check_own, check_stopped=partial(check_stopped, settings))
+    return rebuild(settings.database, settings.organization, files, discarded, at=datetime.now(UTC))
 
 
 def continue_without(storage: Storage, names: Sequence[str]) -> None:
@@ -173,27 +116,12 @@ def _organization_of(file: Path) -> str:
     with open_regular_file(str(file)):
         pass  # Opening the file raises a specific error if it cannot be read.
     if is_backup(file):
-        return examine_backup(file, None)[0]
+        return organization_of_backup(file)
     if is_transfer_file(str(file)):
         return organization_in(read_transfer_file(str(file)))
     reason = f"{shell_quote(str(file))} is neither a backup nor a log export"
     next_step = "To export the log, any member can run:"
     raise UserFacingError("backup.unusable", reason, next_step, command="quorumseal fetch --log FILE")
-
-
-def _count_entries(copy: Path) -> int:
-    return sum(len(item.entries) for item in read_transfer_file(str(copy)) if isinstance(item, LogPage))
-
-
-def _showing_progress(copy: Path, total: int) -> Iterator[Item]:
-    show, done = count_meter("Checking entries"), 0
-    try:
-        for item in read_transfer_file(str(copy)):
-            yield item
-            done += len(item.entries) if isinstance(item, LogPage) else 0
-            show(done, total)
-    finally:
-        show(total, total)
 
 
 def is_status_file(file: Path) -> bool:

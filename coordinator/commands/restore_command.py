@@ -20,7 +20,6 @@ from coordinator.commands.new_data_dir import (
     read_layout,
 )
 from coordinator.commands.restore import (
-    RestoreResult,
     check_stopped,
     compare_with_published,
     continue_without,
@@ -31,6 +30,7 @@ from coordinator.commands.restore import (
     restore,
 )
 from coordinator.log.backup import abandon_database
+from coordinator.log.recovery import DATABASE, RestoreResult
 from coordinator.log.rollback_detector import list_awaited
 from coordinator.publishing.documents import STATUS_NAME
 from coordinator.server.bootstrap import origin_of
@@ -50,9 +50,11 @@ from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
-from quorumseal.messages.formatting import root_text
+from quorumseal.messages.discards import loss_texts
+from quorumseal.messages.formatting import all_of, root_text
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.record.severity import Severity
+from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import is_loopback
 from quorumseal.statements.policy_settings import agent_keys_of
 from quorumseal.terminal.formatting import count_text, names_text
@@ -64,10 +66,11 @@ ABOUT: Final = """\
 Restore the log from a backup, or from a log export that any member can make
 with "quorumseal fetch --log FILE".
 
-A backup replaces the database, so stop the coordinator first. The previous
-database is kept. A log export adds the entries that are missing from the
-database. With --database, the log is restored to that database, and the
-settings are updated to use it.
+The command replays the entries of every FILE and of the database, and keeps the
+history that has all of them. If no history does, it changes nothing, and lists
+what differs. With a backup, the database is moved aside and replaced, so stop
+the coordinator first. With --database, the log is restored to that database,
+and the settings are updated to use it.
 
 A restored database is read-only until every witness has confirmed that it has
 no newer entries. Without FILE, this command lists the witnesses that have not
@@ -93,6 +96,7 @@ class Options(CommandOptions, DataDirOption, LayoutOptions):
 
     files: list[str]
     new_log: bool
+    discard: list[str]
     without: list[str]
     no_status: bool
 
@@ -109,6 +113,13 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="stop waiting for this witness; if it later returns with newer entries, writing stops",
     )
     parser.add_argument(
+        "--discard",
+        action="append",
+        default=[],
+        metavar="FILE",
+        help='with --new-log, give up what only this file has; "database" means the current database',
+    )
+    parser.add_argument(
         "--no-status",
         action="store_true",
         help="continue without the published status.json; a revoked release may verify again",
@@ -118,7 +129,13 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    files, layout = [*map(Path, options.files)], read_layout(options)
+    # A pattern such as *.transfer also matches the discarded files. A file that is named "database" gets
+    # another spelling, so that it is not mistaken for the current database.
+    files = [file.absolute() if file == DATABASE else file for file in map(Path, options.files)]
+    files, layout = [file for file in files if file not in _discarded(options)], read_layout(options)
+    if options.discard and not options.new_log:
+        reason = "Only a new log can discard entries, because the policy administrators must agree"
+        raise UserFacingError("usage.arguments", reason, "Add --new-log.")
     with in_directory(options.data_dir) as directory:
         has_settings = os.path.lexists(directory.settings_file)
         if logs := _backups_and_copies(files):
@@ -156,6 +173,7 @@ def _require_status_file(options: Options, files: Sequence[Path]) -> None:
     arguments = [*_with_status_file(files), *(["--new-log"] if options.new_log else [])]
     given = [
         *(("--without", name) for name in options.without),
+        *(("--discard", name) for name in options.discard),
         *(("--address", options.address), ("--listen", options.listen), ("--database", options.database)),
         *(("--publish-to", options.publish_to), ("--passphrase-file", options.passphrase_file)),
     ]
@@ -171,6 +189,10 @@ def _require_status_file(options: Options, files: Sequence[Path]) -> None:
 
 def _with_status_file(files: Sequence[Path]) -> list[str]:
     return [*map(str, files), *([] if any(map(is_status_file, files)) else [STATUS_NAME])]
+
+
+def _discarded(options: Options) -> list[Path]:
+    return [*map(Path, options.discard)]
 
 
 def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
@@ -199,9 +221,9 @@ def _choose_settings(
 
 
 def _restore_in_place(
-    settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
+    settings: CoordinatorSettings, files: Sequence[Path], options: Options
 ) -> RestoreResult:
-    restored = restore(settings, _backups_and_copies(files), has_key=has_key)
+    restored = restore(settings, _backups_and_copies(files), _discarded(options), has_key=not options.new_log)
     if settings.database != (former := read_settings(settings.directory).database):
         change_setting(settings.directory, "database", settings.database)
         abandon_database(former)
@@ -215,8 +237,8 @@ def _begin_in_place(settings: CoordinatorSettings, files: Sequence[Path], option
     entries were lost.
     """
     check_stopped(settings)
-    restored = _restore_in_place(settings, files, has_key=False)
-    restored.require_state()
+    restored = _restore_in_place(settings, files, options)
+    _require_state(restored)
     with _explaining(restored, "no new log was proposed"):
         compare_with_published(settings, files, forget_earlier=options.no_status)
     # Keep the old key if it still exists, because the administrators may prefer to wait for the lost entries.
@@ -237,8 +259,8 @@ def _begin_in_new_directory(
     with making_directory(directory, organization, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
-        restored = restore(settings, _backups_and_copies(files), has_key=False)
-        restored.require_state()
+        restored = restore(settings, _backups_and_copies(files), _discarded(options), has_key=False)
+        _require_state(restored)
         try:
             compare_with_published(settings, files, forget_earlier=options.no_status)
         except UserFacingError as error:
@@ -248,12 +270,17 @@ def _begin_in_new_directory(
     _report_new_log(settings, restored, files, as_json=options.json)
 
 
+def _require_state(restored: RestoreResult) -> LogState:
+    if restored.head is None:
+        reason = "That backup was made before the organization was created"
+        raise UserFacingError("backup.unusable", reason, "Use a newer backup.")
+    return restored.head.state
+
+
 def _propose_new_log(settings: CoordinatorSettings, restored: RestoreResult) -> None:
     key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
     with closing(Storage(settings.database, settings.organization)) as storage:
-        propose_log(
-            storage, key, origin=origin_of(settings.organization, key), also_blocked=restored.also_blocked
-        )
+        propose_log(storage, key, origin=origin_of(settings.organization, key), losses=restored.losses)
 
 
 @contextmanager
@@ -268,7 +295,7 @@ def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
 
 
 def _continue_log(settings: CoordinatorSettings, files: Sequence[Path], options: Options) -> None:
-    restored = _restore_in_place(settings, files)
+    restored = _restore_in_place(settings, files, options)
     with (
         _explaining(restored, "the coordinator cannot continue"),
         closing(Storage(settings.database, settings.organization)) as storage,
@@ -333,15 +360,12 @@ def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
 def _report_new_log(
     settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path], *, as_json: bool
 ) -> None:
-    state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
+    state, key = _require_state(restored), fingerprint(settings.public_log_keys()[-1])
     lines = make_address_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(invitation) for name, invitation in lines.items()}
-        proposed = {
-            "proposed": key,
-            "invitations": invitations,
-            "conflicting": [*map(str, restored.conflicting)],
-        }
+        discarded = sorted({loss.release for loss in restored.losses if loss.release})
+        proposed = {"proposed": key, "invitations": invitations, "discarded": discarded}
         print_json({**_restored_json(settings, restored, files), **proposed})
         return
     screen = Screen(sys.stdout)
@@ -353,9 +377,10 @@ def _report_new_log(
     screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")
     screen.add("If you left out a member's log export, run this command again with it before anyone signs.")
     screen.add("Requests that were open must be submitted again in the new log.")
-    for file in restored.conflicting:
-        text = f"{shell_quote(str(file))} conflicts with the restored log, so only its key blocks were kept."
-        screen.say(Severity.WARNING, f"{text} Give this evidence of a split view to your auditor.")
+    if lost := dict.fromkeys(loss_texts([loss for loss in restored.losses if not loss.keys])):
+        screen.say(Severity.WARNING, f"It also discards: {'; '.join(lost)}.")
+    if owners := sorted({loss.signer for loss in restored.losses if loss.keys}):
+        screen.say(Severity.FACT, f"It keeps the discarded history's key blocks, for {all_of(owners)}.")
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)
@@ -374,7 +399,8 @@ def _entries_text(restored: RestoreResult) -> str:
 
 
 def _former_text(restored: RestoreResult) -> tuple[str, ...]:
-    return (f"The previous database was moved to {restored.former}.",) if restored.former else ()
+    damage = ", which was too damaged to be compared," if restored.is_former_damaged else ""
+    return (f"The previous database{damage} was moved to {restored.former}.",) if restored.former else ()
 
 
 def _restored_json(

@@ -10,6 +10,6 @@ A database that was restored from an old backup must never be extended, because 
 second history. ``rollback_detector`` prevents that, with the help of a file outside the database, the
 high-water mark.
 
-The remaining modules serve the operator. ``backup`` copies and restores a database, ``log_import`` imports
-missing entries from an agent's log export, and ``upgrade`` migrates an older database.
+The remaining modules serve the operator. ``backup`` copies a database, ``log_import`` replays entries into
+one, ``recovery`` chooses the history to restore, and ``upgrade`` migrates an older database.
 """

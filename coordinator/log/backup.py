@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Creates consistent database backups, and restores them atomically.
+"""Creates and opens database backups, and replaces a database atomically.
 
 A backup is always an SQLite file, even for a PostgreSQL database. A backup and a restore can therefore also
 migrate a coordinator between SQLite and PostgreSQL.
@@ -11,21 +11,25 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from itertools import count
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, gettempdir
 from typing import Final
 
 from coordinator.log.head import LogHead, load_head
 from coordinator.storage.database_copy import copy_database
 from coordinator.storage.engines import Engines, file_of
-from coordinator.storage.migrations import migrate
+from coordinator.storage.migrations import migrate, tables_of
 from coordinator.storage.private_files import open_private_file, sync_to_disk
 from coordinator.storage.restore_detection import forget_location
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
-from coordinator.storage.tables import VERSION, find_organization
+from coordinator.storage.tables import VERSION
 from quorumseal.errors import UserFacingError
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.system.files import on_os_error
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 _SIDE_FILE_SUFFIXES: Final = ("-wal", "-shm", "-journal")
+_TYPES: Final = {int: "integer", str: "text", bytes: "blob"}
 _SQLITE_HEADER: Final = b"SQLite format 3\0"
 
 
@@ -47,42 +51,33 @@ def write_backup(database: str, file: Path, organization: str, *, replace: bool 
         # Rows are copied instead of pages, because the free space in a page can still contain a key.
         with closing(Engines(str(draft))) as copy:
             copy_database(engines, copy)
-        # The backup keeps its old schema so that the older program can use it. Validate an upgraded copy.
-        if is_older:
-            with _draft(file) as trial:
-                _copy_file(draft, trial, "mode=rw")
-                _, head = _examine(trial, organization, name=file)
-            _mark_as_copy(draft)
-        else:
-            _, head = _examine(draft, organization, name=file)
+        _mark_as_copy(draft)
+        # The backup keeps its old schema so that the older program can use it. Only a copy is upgraded.
+        with _draft(file) as trial:
+            opened = (
+                open_backup(draft, trial, organization) if is_older else Storage(str(draft), organization)
+            )
+            with closing(opened), opened.reading() as reader:
+                head = load_head(reader)
+        _mark_as_copy(draft)
         sync_to_disk(draft)
         (os.replace if replace else os.link)(draft, file)  # Unlike a rename, a link never overwrites a file.
         return head
 
 
-def restore_backup(database: str, file: Path, organization: str) -> tuple[LogHead | None, str | None]:
-    """Replace a database with a backup.
-
-    Returns:
-        The restored log head, and a description of where the previous data was moved, if there was any.
-    """
-    _check_replaceable(database, organization)
+def replace_database(database: str, file: Path) -> str | None:
+    """Replace a database with a file from ``temporary_directory``. Return where any previous data is now."""
+    _mark_as_copy(file)
     if target := file_of(database):
-        with _draft(target) as draft:
-            lock = lock_file(target)
-            try:
-                _, head = _read_backup(file, draft, organization)
-                sync_to_disk(draft)
-                former = _move_aside(target)
-                draft.replace(target)
-            finally:
-                os.close(lock)
-        return head, former
-    with _temporary_file() as copy:
-        _, head = _read_backup(file, copy, organization)
-        with closing(Engines(str(copy))) as original, closing(Engines(database)) as replaced:
-            schema = copy_database(original, replaced)
-    return head, f"schema {schema} of the database" if schema else None
+        with os.fdopen(lock_file(target)):
+            sync_to_disk(file)
+            former = _move_aside(target)
+            file.replace(target)
+            sync_to_disk(target.parent)
+        return former
+    with closing(Engines(str(file))) as original, closing(Engines(database)) as replaced:
+        schema = copy_database(original, replaced)
+    return f"schema {schema} of the database" if schema else None
 
 
 def abandon_database(database: str) -> None:
@@ -100,61 +95,38 @@ def abandon_database(database: str) -> None:
             forget_location(connection)
 
 
-def examine_backup(file: Path, organization: str | None) -> tuple[str, LogHead | None]:
-    """Validate a backup without modifying it, and return its organization's name and its log head."""
-    with _temporary_file() as copy:
-        return _read_backup(file, copy, organization)
+def organization_of_backup(file: Path) -> str:
+    """Return the organization that a backup claims to belong to. The claim is not authenticated."""
+    with _reading(file) as backup:
+        return check_name(str(backup.execute("SELECT min(organisation) FROM identity").fetchone()[0]))
 
 
-def _check_replaceable(database: str, organization: str) -> None:
-    """Refuse to overwrite a database of another organization or format. A damaged database is accepted."""
-    file = file_of(database)
-    try:
-        if file is None or file.exists():
-            with closing(Engines(database)) as engines, engines.reading() as connection:
-                find_organization(connection, organization)
-    except UserFacingError as error:
-        if error.code in ("coordinator.other_organization", "coordinator.database_format"):
-            raise
-
-
-def _read_backup(file: Path, draft: Path, organization: str | None) -> tuple[str, LogHead | None]:
-    if not is_backup(file):
-        raise _unusable(f"{file} is not a backup", "Check the file name.")
-    # With immutable=1, SQLite neither reads nor creates a journal file next to the backup.
-    _copy_file(file, draft, "mode=ro&immutable=1")
-    return _examine(draft, organization, name=file)
-
-
-def _copy_file(file: Path, draft: Path, uri_options: str) -> None:
-    try:
-        with (
-            closing(sqlite3.connect(f"{file.resolve().as_uri()}?{uri_options}", uri=True)) as original,
-            closing(sqlite3.connect(draft)) as copy,
-        ):
-            original.backup(copy)
-    except sqlite3.OperationalError as error:
-        raise _unusable(f"cannot copy {file}: {error}", f"Check the free space in {draft.parent}.") from None
-    except sqlite3.DatabaseError as error:
-        raise _damaged(file, str(error)) from None
-
-
-def _examine(draft: Path, organization: str | None, *, name: Path) -> tuple[str, LogHead | None]:
-    """Check the integrity of a temporary copy, upgrade its schema if needed, and mark it as a copy."""
-    try:
-        with closing(sqlite3.connect(draft)) as copy:
-            (message,) = copy.execute("PRAGMA integrity_check(1)").fetchone()
-    except sqlite3.DatabaseError as error:
-        message = str(error)
-    if message != "ok":
-        raise _damaged(name, message)
+def open_backup(file: Path, draft: Path, organization: str) -> Storage:
+    """Copy a backup to the temporary file ``draft``, upgrade the copy's schema if needed, and open it."""
+    with _reading(file) as original, closing(sqlite3.connect(draft)) as copy:
+        original.backup(copy)
+        # SQLite stores a value of any type in any column, which the readers do not expect.
+        for table in tables_of(read_version(str(draft), organization)):
+            tests = (f"typeof({column.name}) != '{_TYPES[column.type.python_type]}'" for column in table.c)
+            if copy.execute(f"SELECT 1 FROM {table.name} WHERE {' OR '.join(tests)}").fetchone():  # noqa: S608
+                raise _unusable(f"its table {table.name} has been edited", "Use a different backup.")
     if read_version(str(draft), organization) < VERSION:
         with closing(Engines(str(draft))) as engines, engines.writing() as connection:
             migrate(connection)
-    with closing(Storage(str(draft), organization)) as storage, storage.reading() as transaction:
-        head = load_head(transaction)
-    _mark_as_copy(draft)
-    return storage.organization, head
+    return Storage(str(draft), organization)
+
+
+@contextmanager
+def _reading(file: Path) -> Iterator[sqlite3.Connection]:
+    try:
+        # With immutable=1, SQLite neither reads nor creates a journal file next to the backup.
+        with closing(sqlite3.connect(f"{file.resolve().as_uri()}?mode=ro&immutable=1", uri=True)) as backup:
+            yield backup
+    except sqlite3.DatabaseError as error:
+        next_step = "Check the free space next to the database, or use a different backup."
+        raise _unusable(
+            f"cannot read or copy {shell_quote(str(file))}: {visible(str(error))}", next_step
+        ) from None
 
 
 def _mark_as_copy(draft: Path) -> None:
@@ -175,9 +147,13 @@ def _move_aside(target: Path) -> str | None:
 
 
 @contextmanager
-def _temporary_file() -> Iterator[Path]:
-    with TemporaryDirectory(prefix="quorumseal-") as directory:
-        yield Path(directory) / "backup.db"
+def temporary_directory(database: str) -> Iterator[Path]:
+    """Yield a private directory. For SQLite, it is next to the database, where there is room for a copy."""
+    parent = file.parent if (file := file_of(database)) else Path(gettempdir())
+    with on_os_error(f"Cannot write to {shell_quote(str(parent))}", "Check its permissions and free space."):
+        directory = TemporaryDirectory(prefix=".restore-", dir=parent)
+    with directory as path:
+        yield Path(path)
 
 
 @contextmanager
@@ -196,10 +172,6 @@ def _draft(file: Path) -> Iterator[Path]:
         reason = error.strerror if isinstance(error, OSError) else error
         next_step = "Check that the directory exists, has free space, and is writable."
         raise _unusable(f"cannot write to {file.parent}: {reason}", next_step) from None
-
-
-def _damaged(file: Path, message: str) -> UserFacingError:
-    return _unusable(f"{file} is damaged: {message.splitlines()[-1]}", "Use a different backup.")
 
 
 def _unusable(reason: str, next_step: str) -> UserFacingError:

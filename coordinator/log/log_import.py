@@ -1,26 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Recovers a whole log, or only its missing entries, from a log export that an agent made.
+"""Recovers a whole log, or only its missing entries, from a log export or from another database.
 
-The file is untrusted, because a member could try to insert forged history. Every entry is therefore checked
+The source is untrusted, because anyone who had it could have edited it. Every entry is therefore checked
 against the rules, and every log must end with a checkpoint signed by its own log key. The import is a single
 transaction, so it can run while a coordinator is running.
 """
 
-from collections.abc import Callable, Iterable
+from collections import deque
+from collections.abc import Iterable, Iterator
 from datetime import datetime
 from typing import Final
 
 from coordinator.log.head import LogHead, load_head, move_head, open_log_checkpoint
-from coordinator.log.rollback_detector import find_rollback as find_rollback
+from coordinator.storage.database_copy import read_rows
 from coordinator.storage.restore_detection import forget_location, has_moved
 from coordinator.storage.storage import Storage
+from coordinator.storage.tables import attachments, papers
 from coordinator.storage.transaction import LabelCache, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.replay.log_state import LogState, append_entry, start_log
-from quorumseal.replay.log_store import MemoryStore
+from quorumseal.replay.log_store import MemoryStore, StoredLog
+from quorumseal.replay.seals import is_effective
 from quorumseal.rpc.transfer_files import Item
-from quorumseal.rpc.transport import LogPage
+from quorumseal.rpc.transport import LogPage, split_into_pages
 from quorumseal.statements.attachments import Attachment
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -35,21 +38,38 @@ def organization_in(items: Iterable[Item]) -> str:
         if isinstance(item, LogPage) and item.entries and not item.start:
             entry = read_entry(item.entries[0])
             return start_log(entry, MemoryStore(), pinned=None, at=entry.at).root.organization
-    raise _unusable("it does not contain the beginning of a log")
+    raise _unusable("A log export does not contain the beginning of a log")
 
 
-def import_log(
-    storage: Storage,
-    items: Iterable[Item],
-    *,
-    at: datetime,
-    check: Callable[[LogHead], None] = lambda _: None,
-) -> LogHead:
+def read_database(storage: Storage) -> Iterator[Item]:
+    """Yield a database's unverified logs and attachments as a log export, ignoring its snapshot and index."""
+    with storage.reading() as reader:
+        finished, checkpoint = reader.read_finished_logs(), reader.read_head()[0]
+        origin, first = checkpoint.split(b"\n")[0].decode(errors="replace"), sum(log.size for log in finished)
+        current = StoredLog(origin=origin, first=first, size=reader.size - first, checkpoint=checkpoint)
+        if not all(0 <= log.first <= log.first + log.size <= reader.size for log in (*finished, current)):
+            raise _unusable("its list of logs does not match its entries")
+        for log in (*finished, current) if reader.size else ():
+            entries = read_entries(reader, log.first, log.first + log.size)
+            yield from split_into_pages(log.origin, entries, log.checkpoint, is_last=log is current)
+        for rows in read_rows(reader.connection, attachments):
+            yield from (Attachment(data=row.data) for row in rows)
+        deque(read_rows(reader.connection, papers), maxlen=0)  # This finds damage before they are copied.
+
+
+def read_entries(reader: Transaction, start: int = 0, end: int | None = None) -> Iterator[bytes]:
+    """Yield the stored entries in ``[start, end)``, or all of them, reading only a few at a time."""
+    end = reader.size if end is None else end
+    while found := reader.read_entries(start, min(end, start + _ENTRIES_PER_WRITE), max_bytes=1 << 20):
+        yield from found
+        start += len(found)
+
+
+def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> LogHead:
     """Import the entries and attachments that are missing from the database, and return the new head.
 
-    If ``check`` raises an error for the resulting head, nothing is imported. A database that was missing some
-    entries may be missing more, so after an import that adds entries, the coordinator waits for the
-    witnesses.
+    A database that was missing some entries may be missing more, so after an import that adds entries, the
+    coordinator waits for the witnesses.
     """
     with storage.writing() as transaction:
         head, has_pages = load_head(transaction), False
@@ -68,7 +88,6 @@ def import_log(
         if head is None or not has_pages:
             raise _unusable("it does not contain a log")
         _check_signed(head)
-        check(head)
         if transaction.size > size_before and not has_moved(transaction.connection):
             forget_location(transaction.connection)
     return head
@@ -83,7 +102,10 @@ def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, 
         known = min(log.size - page.start, len(page.entries))
         _check_same(transaction, log.first + page.start, page.entries[:known])
         fresh = page.entries[known:]
-        if log in head.finished or not fresh:  # Entries that a finished log has lost are never added back.
+        # A finished log cannot grow, so it may only lack entries that its seal does not have to cover.
+        if log in head.finished and any(is_effective(read_entry(data)) for data in fresh):
+            raise _conflict()
+        if log in head.finished or not fresh:
             has_end = page.checkpoint and not head.checkpoint and page.start + known == head.log.size
             return move_head(transaction, head, head.state, page.checkpoint) if has_end else head
     elif head is not None:
@@ -111,11 +133,12 @@ def _apply_entry(state: LogState | None, entry: Entry, transaction: Transaction,
 def _check_same(transaction: Transaction, position: int, entries: tuple[bytes, ...]) -> None:
     stored = transaction.read_entries(position, position + len(entries), max_bytes=sum(map(len, entries)))
     if tuple(stored) != entries:
-        raise UserFacingError(
-            "log.fork",
-            "the file and the database have different entries at the same log position",
-            "Keep both the file and the database, and contact your auditor.",
-        )
+        raise _conflict()
+
+
+def _conflict() -> UserFacingError:
+    reason = "the file and the database have different entries at the same log position"
+    return UserFacingError("log.fork", reason, "To see what differs, run the command again.")
 
 
 def _check_signed(head: LogHead) -> None:
@@ -125,4 +148,4 @@ def _check_signed(head: LogHead) -> None:
 
 
 def _unusable(reason: str) -> UserFacingError:
-    return UserFacingError("backup.unusable", f"this file cannot be restored: {reason}", _ANOTHER_TRANSFER)
+    return UserFacingError("backup.unusable", reason, _ANOTHER_TRANSFER)

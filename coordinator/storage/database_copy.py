@@ -44,6 +44,13 @@ def copy_database(source_engines: Engines, target_engines: Engines) -> str | Non
     return old_schema
 
 
+def copy_key_values(source_engines: Engines, target_engines: Engines) -> None:
+    """Copy the key-value items into an SQLite database, replacing any that have the same name."""
+    with source_engines.reading() as source, target_engines.writing() as target:
+        for rows in read_rows(source, papers):
+            target.execute(insert(papers).prefix_with("OR REPLACE"), [row._asdict() for row in rows])
+
+
 def _move_tables_aside(connection: Connection) -> str | None:
     if running := read_coordinators(connection):
         raise UserFacingError(

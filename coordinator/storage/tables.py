@@ -93,7 +93,7 @@ _NAMES: Final = {
 
 
 class OlderDatabaseError(UserFacingError):
-    """The database has an older schema. Until it is upgraded, it can only be backed up or replaced."""
+    """The database has an older schema. Until it is upgraded, it can only be backed up."""
 
     def __init__(self, version: int) -> None:
         super().__init__(

@@ -86,6 +86,7 @@ NOTICE_TEMPLATES: Final = {
     "change: {releases:releases}.",
     "blocked_keys_not_revoked": "This change does not revoke the blocked keys of {owners:and}, so your users "
     "will continue to trust them.",
+    "version_discarded": "The recovery discards a rejection, hold, revocation, or release of {release}.",
     "blocks_unseen": "The new log blocks keys of {owners:and} that are not blocked in your copy of the log. "
     "Sign only if a colleague confirms that their copy has these blocks, because the next policy change "
     "revokes blocked keys unless it unblocks them.",

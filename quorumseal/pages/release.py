@@ -66,7 +66,7 @@ class ReleaseView:
 
     def reporters_of(self, shared: SharedFinding) -> tuple[str, ...]:
         """Return who reported a finding, omitting passkey approvers, who only saw the findings of others."""
-        return self.main.without_passkey_signers(shared).signed_by
+        return self.main.without_passkey_signers(shared).signed_by or ("Quorumseal",)
 
     def accepted_warnings(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
         """Return the warnings with the given codes that an approver signed, most severe first."""

@@ -77,10 +77,12 @@ def draft_log_change(
     log_key: Key,
     at: datetime,
     also_blocked: frozenset[str] = frozenset(),
+    discarded: frozenset[str] = frozenset(),
 ) -> Proposal:
     """Draft a copy of the current policy with a new log key. A different ``origin`` starts a new log.
 
     A new log seals ``state``. It keeps its blocks, and those in ``also_blocked``, which other copies have.
+    ``discarded`` has the versions for which those copies have a decision that ``state`` lacks.
     """
     policy, settings = state.policy, require_readable(state.settings)
     is_new_log = origin != policy.log.origin
@@ -91,7 +93,9 @@ def draft_log_change(
         seen=state.witness_state.head,
         expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else default_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
-        notes=replace(settings, blocks=blocks, unblocks=None, seal=seal).to_json(),
+        notes=replace(
+            settings, blocks=blocks, unblocks=None, seal=seal, discarded=discarded or None
+        ).to_json(),
     )
     inherited = outcomes_of(state, history) if is_new_log else ()
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)

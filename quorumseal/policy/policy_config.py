@@ -72,7 +72,9 @@ def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
         witness_threshold=policy.log.threshold,
         rules=policy.rules,
         release_keys=policy.release_keys,
-        settings=replace(settings, agents=(), blocks=None, unblocks=None, holders=None, seal=None),
+        settings=replace(
+            settings, agents=(), blocks=None, unblocks=None, holders=None, seal=None, discarded=None
+        ),
         expires=policy.expires,
     )
 

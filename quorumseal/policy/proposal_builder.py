@@ -55,6 +55,7 @@ class DraftBase(Frozen):
     inherited: tuple[Outcome, ...] = ()
     blocks: frozenset[str] = frozenset()
     """The IDs of the keys that stay blocked, if the draft starts a new log."""
+    discarded: frozenset[str] = frozenset()
     seal: str | None = None
     """The seal of the current log, if the draft starts a new log."""
 
@@ -97,6 +98,7 @@ def draft(
         agents=tuple(AgentKey(name=name, key=key) for name, key in agents.items()),
         blocks=base.blocks or None,
         seal=base.seal,
+        discarded=base.discarded or None,
         unblocks=unblocks or None,
         holders=_draft_holders(config, keyring.holders),
     )

@@ -32,6 +32,7 @@ from quorumseal.rules.proposals import Proposal, check_valid_successor
 from quorumseal.statements.policy_settings import (
     agent_keys_of,
     blocks_of,
+    discarded_of,
     is_demo,
     require_settings,
     targets_in,
@@ -84,6 +85,7 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
         seen=policy.seen,
         inherited=proposal.inherited,
         blocks=blocks_of(policy),
+        discarded=discarded_of(policy),
         seal=require_settings(policy).seal,
     )
     _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
@@ -136,7 +138,7 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
 
     The proposal may also renew a policy that is about to expire. It may not retire anything, because a
     coordinator could otherwise invalidate releases with the help of administrators who sign with ``--yes``.
-    A new log may list blocks that this copy lacks, which the signer must confirm without ``--yes``.
+    A new log may list blocks that this copy lacks, and discarded versions. ``--yes`` signs neither.
     """
     policy, state = proposal.policy, context.state
     allowed = draft_log_change(
@@ -146,6 +148,7 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
         log_key=policy.log.key,
         at=at,
         also_blocked=blocks_of(policy),
+        discarded=discarded_of(policy),
     ).policy
     is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
     same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed

@@ -31,6 +31,7 @@ from quorumseal.statements.policy_settings import (
     PolicySettings,
     agent_keys_of,
     blocks_of,
+    discarded_of,
     products_of,
     settings_of,
     unblocks_of,
@@ -80,6 +81,7 @@ def review_change(
         ),
         warnings=(
             *(describe_retirement(proposal, context) if retires else ()),
+            *(notice("version_discarded", release=release) for release in sorted(discarded_of(policy))),
             *([notice("releases_invalidated", releases=invalidated)] if invalidated else []),
             *([notice("releases_unproven", releases=unproven)] if unproven else []),
             *_warn_of_lost_bundles(policy, context, at),

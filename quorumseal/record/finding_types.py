@@ -83,6 +83,11 @@ def critical(code: str, message: str, details: Iterable[str] = ()) -> Finding:
     return Finding(code=code, severity=Severity.CRITICAL, message=message, details=tuple(details))
 
 
+DISCARDED: Final = critical(
+    "discarded", "A recovery discarded a rejection, hold, revocation, or release of this version"
+)
+
+
 def warning(code: str, message: str, details: Iterable[str] = ()) -> Finding:
     """Return a warning, which an approver must accept in order to approve."""
     return Finding(code=code, severity=Severity.WARNING, message=message, details=tuple(details))

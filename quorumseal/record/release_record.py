@@ -9,11 +9,13 @@ from typing import Final
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
+from quorumseal.record.finding_types import DISCARDED
 from quorumseal.record.request_summary import NamedDigest, SharedFinding, record_requests
 from quorumseal.record.request_summary import RequestRecord as RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import TimelineEvent, events_of
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.discards import is_discarded
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.receipts import people_who_may_publish
@@ -190,7 +192,11 @@ def make_record(
     requests = tuple(record_requests(ceremonies, void_keys, state, history, attached, at=at))
     main = _choose_main(requests, validities)
     ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
-    verdict = _make_verdict(main, ceremony_state, validity, at)
+    verdict, findings = _make_verdict(main, ceremony_state, validity, at), main.findings
+    is_news = verdict.validity is not Validity.REVOKED and all(old.finding != DISCARDED for old in findings)
+    if is_news and is_discarded(history, ceremony_state.request.product, ceremony_state.request.version):
+        findings = (SharedFinding(finding=DISCARDED, signed_by=()), *findings)
+        verdict = replace(verdict, critical_count=verdict.critical_count + 1)
     requests = tuple(_with_ratification_deadline(request, verdict) for request in requests)
     timelines = (events_of(by_digest[request.digest], request.noun, attached) for request in requests)
     events = (event for timeline in timelines for event in timeline)
@@ -203,7 +209,7 @@ def make_record(
         verdict=verdict,
         main_request=main.digest,
         requests=requests,
-        findings=main.findings,
+        findings=findings,
         timeline=tuple(sorted(events, key=lambda event: event.at)),
         files=main.files,
         evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),

@@ -84,6 +84,11 @@ def revocations(product: str | None = None) -> str:
     return f"revocations {product}" if product else "revocations"
 
 
+def discarded(release: str) -> str:
+    """Return the key for the policy entries that list ``PRODUCT@VERSION``, in any case, as discarded."""
+    return f"discarded {release.lower()}"
+
+
 def head(digest: str) -> str:
     """Return the key for the commit entry after which the list of outcomes had this head (hash)."""
     return f"head {digest}"

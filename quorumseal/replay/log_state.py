@@ -56,6 +56,7 @@ from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable
 from quorumseal.statements.policy_settings import (
     PolicySettings,
     blocks_of,
+    discarded_of,
     publishers_of,
     settings_of,
     unblocks_of,
@@ -288,6 +289,7 @@ def _stage_policy(old: LogState | None, witness_state: WitnessState, entry: Entr
         labels += map(index_keys.carried_block, sorted(blocks_of(policy) - blocked))
         blocked, inherited = blocks_of(policy), InheritedOutcomes.of(logged.stored)
         labels += [index_keys.LOGS, index_keys.origin(policy.log.origin)]
+        labels += map(index_keys.discarded, sorted(discarded_of(policy)))
         size = outcome_bytes(witness_state.outcomes)
     else:
         inherited, size = old.inherited, old.outcome_bytes

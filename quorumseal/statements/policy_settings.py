@@ -17,7 +17,16 @@ from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonName, JsonObject, Name, hex_format
+from quorumseal.proofs.strict_json.objects import (
+    Bounds,
+    Digest,
+    JsonName,
+    JsonObject,
+    Name,
+    hex_format,
+    text_format,
+)
+from quorumseal.proofs.strict_json.values import check_name, check_version
 from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration, Duration
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, files_in, images_in
 from quorumseal.statements.notes import Unreadable, read_notes, require_readable
@@ -54,6 +63,14 @@ EVERYONE: Final = "everyone"
 PUBLISHERS: Final = "publishers"
 """The role of the machine signers that deliver releases. It may not request, approve, or veto anything."""
 Confirmation: TypeAlias = Annotated[bytes, hex_format(64)]
+
+
+def _check_release_name(text: str) -> str:
+    product, _, version = text.partition("@")
+    return f"{check_name(product)}@{check_version(version)}"
+
+
+ReleaseName: TypeAlias = Annotated[str, text_format(_check_release_name)]
 
 
 class AgentKey(JsonObject):
@@ -250,6 +267,8 @@ class PolicySettings(JsonObject):
     """For the first policy of a new log, the end of the previous log (see ``replay.seals``)."""
     blocks: Annotated[frozenset[Digest], Bounds(1)] | None = None
     """For the first policy of a new log, the IDs of the keys that stay blocked."""
+    discarded: Annotated[frozenset[ReleaseName], Bounds(1)] | None = None
+    """For the first policy of a new log, the versions that lose a rejection or an outcome in a recovery."""
 
     def check(self) -> None:
         if self.status_url is not None and not re.fullmatch(_STATUS_URL, self.status_url, re.ASCII):
@@ -293,10 +312,11 @@ class _AgentList(JsonObject):
 
 
 class _BlockLists(JsonObject):
-    """The ``blocks`` and ``unblocks`` fields of the settings, whose format is the same in every version."""
+    """The fields of the settings that a replay needs, whose format is the same in every version."""
 
     blocks: frozenset[Digest] | None = None
     unblocks: frozenset[Digest] | None = None
+    discarded: frozenset[ReleaseName] | None = None
 
 
 class _HolderList(JsonObject):
@@ -383,6 +403,13 @@ def blocks_of(policy: Policy) -> frozenset[str]:
     """Return the IDs of the keys that stay blocked in a new log, even if other settings are unreadable."""
     with suppress(QuorumsealError):
         return _BlockLists.read(FieldReader(policy.notes)).blocks or frozenset()
+    return frozenset()
+
+
+def discarded_of(policy: Policy) -> frozenset[str]:
+    """Return the versions that lose a decision in a recovery, even if the other settings are unreadable."""
+    with suppress(QuorumsealError):
+        return _BlockLists.read(FieldReader(policy.notes)).discarded or frozenset()
     return frozenset()
 
 

@@ -20,7 +20,13 @@ from typing import Final
 from quorumseal.kernel.policy import Action
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
-from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
+from quorumseal.record.finding_types import (
+    COLLEAGUE_WARNED,
+    DISCARDED,
+    Finding,
+    arrange_findings,
+    as_unverified_claim,
+)
 from quorumseal.record.key_kinds import KEY_KIND_LIMITS, group_by_key_kind
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding
@@ -357,7 +363,7 @@ def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: s
         by_signers[shared_finding.signed_by].append(shared_finding.finding)
     for signers, findings in by_signers.items():
         screen.line()
-        screen.line(f"Findings signed by {names_text(signers, you=you)}")
+        screen.line(f"Findings signed by {names_text(signers, you=you)}" if signers else "From the log")
         all_informational = [finding for finding in findings if finding.is_informational]
         informational = all_informational[:MAX_INFORMATIONAL_FINDINGS]
         shown = [finding for finding in findings if not finding.is_informational] + informational
@@ -369,7 +375,7 @@ def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: s
 
 
 def _draw_untrusted_finding(screen: Screen, finding: Finding, *, with_quotes: bool) -> None:
-    if finding == MISSING_FINDINGS:
+    if finding in (MISSING_FINDINGS, DISCARDED):
         screen.say(finding.severity, finding.message, indent=GAP)
         return
     screen.quote(_one_line(finding.message), severity=finding.severity, max_lines=3)

@@ -43,7 +43,7 @@ class AirGappedAgent(Agent):
         try:
             super()._read(wait_seconds)
         except UserFacingError as error:
-            if error.code != "log.behind":  # It is normal for a snapshot to be older than the replica.
+            if error.code_and_cause != "log.behind":  # A snapshot is often older than the replica.
                 raise
 
     def _report_last_checkpoint(self) -> None:

@@ -29,6 +29,7 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
 from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
+from signer_agent.organization.join_recovery import follow_recovery
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.organization.screens import TRANSFER_HINT, draw_code, open_screen
@@ -41,7 +42,8 @@ Join an organization with the invitation that its operator sent you.
 
 The initial signers wait for each other, compare a verification code, and sign
 the first policy. Anyone who joins later compares the code with a colleague.
-If you interrupt this command, run it again to continue.
+If you interrupt this command, run it again to continue. After a recovery, it
+also lists what your copy of the log would lose, and asks you to agree.
 
 With --yes, it uses your existing SSH key, or creates a key if you have none.
 --yes also requires --code. To get the code of the first policy without signing
@@ -86,6 +88,9 @@ def run(options: Options) -> int:
     with open_agent(options, waits_seconds=0 if options.no_wait else inf) as agent:
         if chosen and chosen.made:
             agent.cache_unlocked_key(chosen.source, chosen.made)
+        if not is_first_time:
+            follow_recovery(agent, screen, yes=options.yes)
+        is_recovering = invitation is not None or agent.replica.is_closed
         if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
             enroll(agent, invitation)
         if is_first_time:
@@ -96,7 +101,7 @@ def run(options: Options) -> int:
             if not confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
                 _report_waiting(agent, confirmation, screen, as_json=options.json)
                 return ExitCode.WAITING if waits else ExitCode.DONE
-        elif invitation is not None and (exit_code := _sign_new_log(agent, options)) is not None:
+        elif is_recovering and (exit_code := _sign_new_log(agent, options)) is not None:
             return exit_code
         state = agent.sync()
         if options.code is not None:

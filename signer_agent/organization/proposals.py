@@ -42,7 +42,7 @@ from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
 from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
-from quorumseal.statements.policy_settings import status_url_of
+from quorumseal.statements.policy_settings import discarded_of, status_url_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
@@ -59,6 +59,7 @@ from signer_agent.organization.shipped_changes import (
 )
 from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.releases.confirmations import await_stops
+from signer_agent.replica.errors import closed_log_error
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -210,6 +211,16 @@ def show_and_sign(
             " which your copy of the log does not have",
             "Ask your colleagues whether they have seen these blocks. If so, run this without --yes:",
             cause="unseen_blocks",
+            command=agent.home.command(f"policy sign {name_of(proposal)}"),
+        )
+    if agent.replica.is_closed and proposal.policy.log.origin == state.policy.log.origin:
+        raise closed_log_error(agent.home)
+    if options.is_unattended and discarded_of(proposal.policy):
+        raise UserFacingError(
+            "proposal.needs_review",
+            "Nothing was signed, because --yes cannot agree to discard decisions",
+            "Ask the operator what each of these versions loses. Then run this without --yes:",
+            cause="discarded",
             command=agent.home.command(f"policy sign {name_of(proposal)}"),
         )
     if options.is_unattended and review.unproven:

@@ -20,6 +20,7 @@ from quorumseal.policy.proposal_checks import (
 )
 from quorumseal.policy.proposal_review import blocked_signers_of, review_change, sponsors_of
 from quorumseal.record.severity import Severity
+from quorumseal.replay.seals import has_seal
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.terminal.screen import print_json
@@ -28,6 +29,7 @@ from signer_agent.agent import Agent
 from signer_agent.organization import proposals
 from signer_agent.organization.screens import open_screen
 from signer_agent.organization.shipped_changes import add_shipped_option, digest_of_list
+from signer_agent.replica.errors import seal_error
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 from signer_agent.startup import open_agent
@@ -133,13 +135,12 @@ def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyCont
 
 
 def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
-    """Refuse to start a new log from a rolled-back log, whose missing entries may be blocks or rejections."""
-    origin, stale = agent.state.policy.log.origin, agent.sync_error
-    origins = (proposal.policy.log.origin for proposal in pending.proposals)
-    if stale and stale.code == "log.behind" and any(other != origin for other in origins):
-        reason = "The coordinator lacks entries that your copy has, and a new log would lose them forever"
-        next_step = "The operator must first restore the log from your copy. To export your copy, run:"
-        raise UserFacingError(stale.code, reason, next_step, command=stale.command)
+    """Explain why a new log that seals another history is not offered, instead of finding nothing to sign."""
+    state, stale, policies = agent.state, agent.sync_error, (found.policy for found in pending.proposals)
+    new_logs = [policy for policy in policies if policy.log.origin != state.policy.log.origin]
+    is_stopped = stale is not None and stale.code in ("log.behind", "log.fork", "log.seal")
+    if is_stopped and new_logs and not any(has_seal(policy, state.seal) for policy in new_logs):
+        raise seal_error(agent.home)
 
 
 def _check(proposal: Proposal, context: PolicyContext, options: PolicyEditOptions) -> None:

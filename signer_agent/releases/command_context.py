@@ -15,6 +15,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.replay.discards import is_discarded
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
@@ -97,6 +98,8 @@ class CommandContext:
         from signer_agent.releases.suggestions import suggest_release  # Only errors need this slow import.
 
         reason, command = f"No one has requested {release}", self.command("list")
+        if is_discarded(self.agent.history, *release):
+            reason = f"A recovery discarded the entries of {release}, and no one has requested it since"
         next_step = f"{suggest_release(self.agent, release)}To list the releases, run:"
         raise UserFacingError("release.unknown", reason, next_step, command=command)
 

@@ -50,6 +50,30 @@ def missing_entries_error(home: AgentHome) -> UserFacingError:
     return UserFacingError("log.behind", reason, next_step, command=home.command(_EXPORT_LOG))
 
 
+def seal_error(home: AgentHome) -> UserFacingError:
+    """Return the error for a new log, or a proposal for one, that seals another history than the replica."""
+    reason = "The coordinator's new log does not continue this computer's copy of the log"
+    next_step = "A recovery may have discarded entries. To see what you would lose, and to decide:"
+    return UserFacingError("log.seal", reason, next_step, command=home.command("join"))
+
+
+def closed_log_error(home: AgentHome) -> UserFacingError:
+    """Return the error for an agent that ``join`` has moved to a history whose new log has not started."""
+    reason = "This agent has agreed to a recovery, so it signs only the proposal until the new log starts"
+    next_step, command = "To see who has yet to sign that proposal:", home.command("policy show")
+    return UserFacingError("log.seal", reason, next_step, cause="closed", command=command)
+
+
+def not_cosigned_error() -> UserFacingError:
+    """Return the error for a log that lacks the last checkpoint that the agent cosigned."""
+    reason = "The coordinator's log is missing entries that this agent has already cosigned"
+    next_step = (
+        "Ask the operator to restore the log from a colleague's copy. If a recovery has discarded those "
+        'entries, you must join anew, as "Recover from the loss of the coordinator" explains.'
+    )
+    return UserFacingError("log.behind", reason, next_step, cause="cosigned")
+
+
 def split_view_error(home: AgentHome) -> UserFacingError:
     """Return the error for a coordinator that has signed two contradictory checkpoints."""
     reason = "The coordinator has signed two histories of the log (a split view), so this agent will not sign"
@@ -68,12 +92,9 @@ def rule_violation_error(error: QuorumsealError, home: AgentHome) -> UserFacingE
     """Return the error for a log entry that violates a rule. A witness must stop at such an entry (W)."""
     if error.code == "format.unknown":
         return UserFacingError(error.code, "The log contains an unknown type of entry", "Upgrade Quorumseal.")
-    if error.code in ("log.missing", "log.seal"):
+    if error.code == "log.missing":
         return explain(error, home.option)
-    if error.code == "log.outcomes":
-        reason = "The coordinator's new policy omits releases or revocations that this computer has seen"
-    else:
-        reason = f"The coordinator's log violates a rule ({error.code}), so no new entries were stored"
+    reason = f"The coordinator's log violates a rule ({error.code}), so no new entries were stored"
     next_step = "Notify the operator and your auditor. To export your copy of the log for them:"
     command = home.command(_EXPORT_LOG)
     return UserFacingError("log.broken", reason, next_step, command=command, facts={"rule": error.code})

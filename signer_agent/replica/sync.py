@@ -6,31 +6,37 @@ them. The module also detects a coordinator that has rolled back its log or sign
 view). See ``signer_agent.replica`` for an overview.
 """
 
+import os
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from functools import partial
 from itertools import islice
 from typing import Final
 
-from quorumseal.errors import ProofError, QuorumsealError, UserFacingError
+from quorumseal.errors import FormatError, ProofError, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import (
+    MAX_NOTE_BYTES,
     Checkpoint,
     note_key_id,
     open_checkpoint,
     signature_line,
     split_note,
 )
+from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.replay.log_state import LogState, append_entry, start_log
 from quorumseal.replay.log_store import StoredLog
 from quorumseal.rpc.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal.rpc.transport import CoordinatorTimeBudget, LogPage, LogSource
+from quorumseal.system.files import read_bytes
 from quorumseal.terminal.screen import count_meter
+from quorumseal.terminal.untrusted_text import shell_quote
+from signer_agent.home.home import AgentHome
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
 from signer_agent.replica.replica import Replica, end_of
@@ -45,6 +51,8 @@ class PinnedOrganization(Frozen):
     organization: str
     pinned: str | None
     """The digest of the root of trust that the user confirmed, or None if they have not confirmed one yet."""
+    cosigned: Checkpoint | None = None
+    """The last checkpoint that the agent cosigned, which even a log that is downloaded again must contain."""
 
     def fits(self, state: LogState) -> bool:
         """Return whether a log state belongs to the expected organization.
@@ -55,6 +63,27 @@ class PinnedOrganization(Frozen):
         if self.pinned is None:
             return state.root.organization == self.organization
         return self.pinned in state.signed.root_digests
+
+
+def read_cosigned(home: AgentHome) -> Checkpoint | None:
+    """Return the last checkpoint that the agent cosigned, or None if it has no record of one."""
+    if not os.path.lexists(file := str(home.cosigned_file)):
+        return None
+    try:
+        origin, size, root, *_ = split_note(read_bytes(file, MAX_NOTE_BYTES))[0].split("\n")
+        return Checkpoint(origin, int(size), decode_base64(root))
+    except (FormatError, ProofError, ValueError):
+        reason = f"{shell_quote(file)} is corrupted, so this agent cannot check the log"
+        next_step = 'Delete the file, and then compare the code in "quorumseal policy show" with a colleague.'
+        raise UserFacingError("home.damaged", reason, next_step) from None
+
+
+def check_contains(replica: Replica, cosigned: Checkpoint | None) -> None:
+    """Raise ``log.behind`` unless one of the replica's logs, finished or not, contains the checkpoint."""
+    if cosigned is not None:
+        logs = (log for log in replica.logs() if log.origin == cosigned.origin and cosigned.size <= log.size)
+        if not any(replica.tree_at(log, cosigned.size).root() == cosigned.root for log in logs):
+            raise errors.not_cosigned_error()
 
 
 class _SplitViewError(Exception):
@@ -129,6 +158,7 @@ def _store_page(pinned: PinnedOrganization, buffer: DownloadBuffer, draft: Repli
         draft.save_draft(state, _open_own_checkpoint(page.checkpoint, state) if page.checkpoint else None)
     elif state is not None and pinned.fits(state):
         draft.save_state(state, _open_own_checkpoint(page.checkpoint, state))
+        check_contains(draft, pinned.cosigned)
     else:
         raise errors.wrong_organization_error(pinned.organization)
     draft.state = state
@@ -142,6 +172,7 @@ def _apply_buffer(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrgani
             _store_segment(replica, segment, *_find_new_entries(replica, segment, buffer.entries(segment)))
         if replica.state is not None and not pinned.fits(replica.state):
             raise errors.wrong_organization_error(pinned.organization)
+        check_contains(replica, pinned.cosigned)
 
 
 def _find_new_entries(
@@ -160,7 +191,7 @@ def _find_new_entries(
         return nothing
     try:
         if segment.end <= log.size:
-            proof = find_split_view_proof(replica, log, segment.end, segment.checkpoint)
+            proof = _find_split_view_proof(replica, log, segment.end, segment.checkpoint)
         else:
             proof = _compare_longer(replica, log, segment, entries)
         if proof is None:
@@ -173,7 +204,7 @@ def _find_new_entries(
     raise _SplitViewError(log.origin, proof)
 
 
-def find_split_view_proof(replica: Replica, log: StoredLog, size: int, note: bytes) -> SplitViewProof | None:
+def _find_split_view_proof(replica: Replica, log: StoredLog, size: int, note: bytes) -> SplitViewProof | None:
     """Compare a signed checkpoint of an earlier size with the replica, and return None if they agree.
 
     Otherwise, return a split-view proof. This function does not verify the checkpoint's signature, so the
@@ -234,6 +265,10 @@ def _apply_entry(
     except UserFacingError:
         raise
     except QuorumsealError as error:
+        # In a new log, the kernel notices a lost outcome or policy before the seal is compared.
+        is_new_log = state is not None and state.policy.log.origin != origin
+        if is_new_log and error.code in ("log.seal", "log.outcomes", "log.policy"):
+            raise errors.seal_error(replica.database.home) from None
         raise errors.rule_violation_error(error, replica.database.home) from None
     if state.policy.log.origin != origin:
         raise errors.unverifiable_response_error(_NOT_COVERED)

@@ -19,6 +19,7 @@ from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import (
     COLLEAGUE_WARNED,
+    DISCARDED,
     Finding,
     claim,
     critical,
@@ -54,6 +55,8 @@ class RequestContext(Frozen):
     """For a revocation or hold, the other released versions that contain any of the same files."""
     unlogged_objector: str | None = None
     """This signer's name, if they signed a rejection of these files that never reached the log."""
+    is_discarded: bool = False
+    """Whether a recovery discarded a decision on this version, which no quorum has decided on since."""
 
 
 def findings_from_log(request: Request, context: RequestContext, *, at: datetime) -> Iterator[Finding]:
@@ -72,6 +75,8 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
     if not request.action.releases:
         yield from _find_affected_releases(request, context)
         return
+    if context.is_discarded:
+        yield DISCARDED
     yield from _find_other_requests(request, context)
     yield from _find_revocations(request, context.revocations, at)
     if not any(ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies):

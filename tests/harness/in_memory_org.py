@@ -391,3 +391,9 @@ class InMemoryOrg:
     def export(self) -> list[Item]:
         """Return the contents of a log export: all replaced logs, the current log, and the attachments."""
         return [*self.ended_logs, self.page(), *self.attachments.values()]
+
+
+def start_log_that_discards(org: InMemoryOrg, *releases: str) -> None:
+    """Start a new log whose policy lists these versions as discarded, as a recovery does."""
+    notes = replace(org.settings, discarded=frozenset(releases)).to_json()
+    org.change(log=replace(org.state.policy.log, origin="log.acme.example/recovered"), notes=notes)

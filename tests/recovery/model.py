@@ -110,6 +110,8 @@ class Model:
     absent: Member | None = None
     has_missed_restore: bool = False
     """Whether the database was restored since the absent member left."""
+    has_discarded_absent_entries: bool = False
+    """Whether a new log has dropped entries that only the absent member has."""
     theft: Theft | None = None
     thief_proposals: set[str] = field(default_factory=set)
     unfinished_request: ReviewedRequest | None = None

@@ -43,8 +43,16 @@ def return_from_vacation(organization: RecoveryScenario) -> None:
     promise = (
         Invariant.RESTORES_KEEP_ONE_HISTORY if model.has_missed_restore else Invariant.PROCEDURES_SUCCEED
     )
-    model.has_missed_restore = False
-    _follow_to_new_machine(organization, member)
+    # The member agrees to a loss only if the model expects one. Otherwise, join --yes refuses any loss.
+    if model.has_missed_restore:
+        line = f"join {member.join_line or ''} {'' if model.has_discarded_absent_entries else '--yes'}"
+        joined = organization.run(member, line, types_yes=True, promised_by=promise)
+        promise.check(
+            ("The recovery discards" in joined.text) == model.has_discarded_absent_entries,
+            f"{member.name} is not told what the recovery discarded: {joined.text}",
+        )
+        member.join_line = None
+    model.has_missed_restore = model.has_discarded_absent_entries = False
     organization.run(member, "list", promised_by=promise)
     if model.can_release:  # The coordinator must still accept statements.
         version = organization.build()
@@ -148,6 +156,7 @@ def _restore_without_published_revocation(organization: RecoveryScenario, comman
 
 def _start_new_log_in_place(organization: RecoveryScenario, *, has_lost_entries: bool) -> None:
     situation = "new log that drops an absent member's entries" if has_lost_entries else "new log"
+    organization.model.has_discarded_absent_entries |= has_lost_entries
     organization.tell("The operator proposes a new log instead of waiting.", situation)
     organization.machines.stop_coordinator()
     organization.run(OPERATOR, f"coordinator restore ../{CONSUMER}/status.json --new-log")

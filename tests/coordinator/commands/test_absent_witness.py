@@ -28,6 +28,11 @@ STATUS = DIRECTORY / "published/status.json"
 WITHOUT_ANYONE = "--without alice --without bob --without carol"
 
 
+def lose_database(computer: Path = Path()) -> None:
+    for file in (computer / DIRECTORY).glob("coordinator.db*"):
+        file.unlink()
+
+
 def restore_while_carol_is_away(team: ProcessOrg) -> None:
     """Lose the database, and restore everything except a request that only carol has seen."""
     team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
@@ -35,6 +40,7 @@ def restore_while_carol_is_away(team: ProcessOrg) -> None:
     team.run("alice", "list")
     team.run("carol", f"request widget@1.1 {team.build('1.1')} --yes")
     team.stop()
+    lose_database(team.computer(OPERATOR))
     (team.computer(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
     team.run(OPERATOR, f"coordinator restore monday.backup {team.carry_log('alice', OPERATOR)}")
     team.serve()
@@ -58,7 +64,9 @@ def test_a_log_export_does_not_replace_an_absent_witness_and_a_new_log_survives_
     team.serve()
     for name in ("alice", "bob"):
         team.run(name, f"join {invitations[name]} --yes")
-    team.run("carol", "list", exit_code=None)
+    assert "does not continue this computer's copy" in team.run("carol", "list", exit_code=None).text
+    assert team.run("carol", "join --yes", exit_code=3).code == "log.seal"
+    team.confirm("carol", "join")
     team.release("2.0")
     team.publish("widget@2.0")
     assert team.verify("2.0").exit == 0
@@ -84,6 +92,7 @@ def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_ma
     with running(settings()) as coordinator:
         eventually(lambda: coordinator.health().is_serving)
     shutil.rmtree(STATUS.parent, ignore_errors=True)
+    lose_database()
 
     refused = run_operator_command("coordinator restore before", exit_code=3)
 
@@ -120,6 +129,7 @@ def test_a_confirmation_by_a_stolen_witness_key_does_not_count_for_its_replaceme
     team.sign_proposal("bob")
     team.run("alice", "list")
     team.stop()
+    lose_database(team.computer(OPERATOR))
     (team.computer(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
     shutil.rmtree(team.computer(OPERATOR) / STATUS.parent, ignore_errors=True)
     team.run(OPERATOR, "coordinator restore monday.backup")
@@ -160,6 +170,7 @@ def publish_and_lose(decide: Callable[[InMemoryOrg], None]) -> None:
     with running(settings()):
         eventually(STATUS.exists)
     settings().high_water_mark.unlink()
+    lose_database()
 
 
 @pytest.mark.parametrize("choice", ["", "--no-status --new-log", f"{STATUS} {WITHOUT_ANYONE}"])
@@ -225,6 +236,7 @@ def lose_a_revocation_behind_a_stale_status_file() -> None:
             run_operator_command(f"coordinator restore {copy_log(org, 'after.transfer')}")
             mark_database_as_unmoved(settings().database)
     settings().high_water_mark.unlink()
+    lose_database()
 
 
 def test_a_status_file_ahead_of_the_database_stops_the_coordinator_until_entries_are_restored() -> None:

@@ -9,12 +9,9 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.rollback_detector import HighWaterMark, find_rollback
-from coordinator.membership.store import load_membership
 from coordinator.server.coordinator import running
 from coordinator.storage.storage import Storage
 from quorumseal.errors import UserFacingError
-from quorumseal.statements.policy_settings import blocks_of
-from tests.harness.agents import branch_of
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
     DIRECTORY,
@@ -150,7 +147,8 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
         ("first.transfer --address a.example", "usage.arguments"),
         ("first.transfer --data-dir empty", "usage.settings"),
         ("first.transfer others", "usage.arguments"),
-        ("others others", "usage.arguments"),
+        ("first.transfer --discard database", "usage.arguments"),
+        ("--discard database --new-log --no-status", "usage.arguments"),
         ("others", "coordinator.other_organization"),
         ("others --new-log --no-status --data-dir empty", "backup.unusable"),
         ("cut --new-log --no-status --data-dir empty", "transfer.unreadable damaged"),
@@ -198,36 +196,3 @@ def test_a_log_export_can_be_restored_while_the_health_endpoint_hangs(
             "quorumseal doctor"
             in run_operator_command(f"coordinator restore {copy_log(org, 'log.transfer')}").text
         )
-
-
-RECOVER = "coordinator restore a.transfer b.transfer --new-log --no-status --listen 127.0.0.1:0"
-
-
-@pytest.mark.slow
-def test_a_new_log_keeps_the_blocked_keys_from_both_sides_of_a_split_view() -> None:
-    org = org_of_yesterday()
-    other = branch_of(org)
-    org.block("dan", "alice bob")
-    other.block("rita", "alice bob")
-    copy_log(org, "a.transfer")
-    copy_log(other, "b.transfer")
-    assert "b.transfer conflicts with the restored log" in run_operator_command(RECOVER).text
-    with closing(Storage(settings().database, "acme")) as storage, storage.reading() as reader:
-        [stored] = load_membership(reader).proposals.values()
-    assert blocks_of(stored.proposal.policy) == org.state.blocked | other.state.blocked
-
-
-@pytest.mark.parametrize("extra", ["release", "policy"])
-@pytest.mark.slow
-def test_a_conflicting_export_is_refused_if_skipping_it_would_lose_more_than_blocks(extra: str) -> None:
-    org = org_of_yesterday()
-    other = branch_of(org)
-    for version in "2.0", "3.0":
-        org.release(version)
-    if extra == "release":
-        other.release("4.0")
-    else:
-        other.change()
-    copy_log(org, "a.transfer")
-    copy_log(other, "b.transfer")
-    assert run_operator_command(f"{RECOVER} --json", exit_code=3).code == "log.fork"

@@ -10,16 +10,23 @@ from typing import cast
 import pytest
 from sqlalchemy import select
 
-from coordinator.log.backup import examine_backup, restore_backup, write_backup
-from coordinator.log.head import load_head
+from coordinator.log.backup import organization_of_backup, write_backup
+from coordinator.log.head import LogHead, load_head
+from coordinator.log.recovery import rebuild_database
 from coordinator.publishing.service_store import ServiceStore
 from coordinator.services.context import ServiceContext
 from coordinator.services.passkey_links import link_token
 from coordinator.storage.storage import Storage
 from coordinator.storage.tables import papers
 from tests.harness.database_org import DatabaseOrg, refuses
+from tests.harness.documents import DAY, START
 
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+
+
+def restore_backup(database: str, file: Path, organization: str) -> tuple[LogHead | None, str | None]:
+    restored = rebuild_database(database, organization, [file], at=START + DAY)
+    return restored.head, restored.former
 
 
 @pytest.fixture
@@ -34,7 +41,7 @@ def test_a_backup_of_either_database_is_one_private_file_that_restores_to_sqlite
     db_org: DatabaseOrg, backup: Path, tmp_path: Path
 ) -> None:
     assert [path.stat().st_mode & 0o777 for path in tmp_path.glob("*backup*")] == [0o600]
-    assert examine_backup(backup, None) == ("acme", db_org.head)
+    assert organization_of_backup(backup) == "acme"
     assert restore_backup(str(tmp_path / "new.db"), backup, "acme") == (db_org.head, None)
     _, former = restore_backup(str(tmp_path / "new.db"), backup, "acme")
     assert former == f"{tmp_path}/new.db.before-1"
@@ -85,15 +92,18 @@ def change(statement: str) -> Callable[[Path], object]:
 @pytest.mark.parametrize(
     ("harm", "code"),
     [
-        (Path.unlink, "backup.unusable"),
-        (lambda file: file.write_bytes(b""), "backup.unusable"),
+        (Path.unlink, "usage.file"),
+        (lambda file: file.write_bytes(b""), "transfer.unreadable format"),
         (lambda file: file.write_bytes(file.read_bytes()[:20_000]), "backup.unusable"),
-        (
-            change("UPDATE entries SET nodes = zeroblob(length(nodes))"),
-            "coordinator.needs_restore incomplete",
-        ),
-        (change("UPDATE head SET checkpoint = x'00'"), "coordinator.needs_restore incomplete"),
-        (change("DELETE FROM labels"), "coordinator.needs_restore incomplete"),
+        (change("UPDATE head SET checkpoint = x'00'"), "backup.unusable"),
+        (change("UPDATE head SET checkpoint = 'text'"), "backup.unusable"),
+        (change("UPDATE entries SET data = 1.5 WHERE position = 3"), "backup.unusable"),
+        (change("UPDATE entries SET data = x'7b7d' WHERE position = 3"), "backup.unusable"),
+        (change("DELETE FROM entries WHERE position = 3"), "backup.unusable"),
+        (change("INSERT INTO finished_logs VALUES ('x', 'y', 'z', x'00')"), "backup.unusable"),
+        (change("INSERT INTO papers VALUES ('voucher', 'x', 'text')"), "backup.unusable"),
+        (change("INSERT INTO finished_logs VALUES ('x', 0, 9223372036854775807, x'00')"), "backup.unusable"),
+        (change("DROP TABLE papers"), "coordinator.needs_restore incomplete"),
     ],
 )
 def test_an_unusable_backup_is_refused_and_leaves_the_database_unchanged(

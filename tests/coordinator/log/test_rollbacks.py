@@ -6,12 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.backup import restore_backup, write_backup
+from coordinator.log.backup import write_backup
 from coordinator.log.log_import import import_log
+from coordinator.log.recovery import DATABASE, rebuild_database
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
+from quorumseal.replay import index_keys
 from quorumseal.rpc.transport import LogPage
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY
@@ -44,7 +46,7 @@ def roll_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool =
 def restore(db_org: DatabaseOrg, backup: Path) -> None:
     with closing(Storage(db_org.database, "acme")) as storage:
         eventually(lambda: not storage.coordinators())
-    restore_backup(db_org.database, backup, "acme")
+    rebuild_database(db_org.database, "acme", [backup], [DATABASE], at=db_org.now)
 
 
 def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
@@ -204,3 +206,20 @@ def test_an_entry_is_not_acknowledged_or_served_until_the_high_water_mark_is_wri
     db_org.mark.rmdir()
     eventually(lambda: db_org.head.state.open_ceremonies)
     assert find_rollback(db_org.writer.storage, db_org.mark) is None
+
+
+def test_a_stop_stays_unconfirmed_after_a_takeover_until_the_last_witness_has_it(db_org: DatabaseOrg) -> None:
+    db_org.reject(db_org.submit_request(), "carol")
+    db_org.cosign_checkpoint("alice carol")
+    (veto,) = db_org.store.find(index_keys.STOPS)
+    if db_org.writer.storage.engines.postgresql:
+        standby = db_org.start()
+        db_org.writer.close()
+        db_org.writer = standby
+        eventually(lambda: standby.is_serving)
+    else:
+        db_org.restart()
+    assert not db_org.head.state.is_confirmed(veto)
+    assert [shortfall.names for shortfall in db_org.head.state.shortfalls(veto)] == [{"bob"}]
+    db_org.cosign_checkpoint("bob")
+    assert db_org.head.state.is_confirmed(veto)

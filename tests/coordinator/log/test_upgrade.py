@@ -28,8 +28,9 @@ from sqlalchemy import (
     select,
 )
 
-from coordinator.log.backup import restore_backup, write_backup
+from coordinator.log.backup import write_backup
 from coordinator.log.head import LogHead, load_head
+from coordinator.log.recovery import rebuild_database
 from coordinator.log.upgrade import upgrade_database
 from coordinator.storage import migrations, tables
 from coordinator.storage.engines import Engines, file_of
@@ -39,6 +40,7 @@ from coordinator.storage.storage import Storage, read_version
 from coordinator.storage.tables import VERSION, metadata
 from quorumseal.errors import UserFacingError
 from tests.harness.database_org import DatabaseOrg, refuses
+from tests.harness.documents import DAY, START
 
 pytestmark = pytest.mark.slow
 OLD_VERSION = VERSION - 1
@@ -137,9 +139,9 @@ def test_an_older_database_is_backed_up_unchanged_and_upgraded_on_restore(older:
     head = write_backup(older, tmp_path / "backup", "acme")
     kept = (tmp_path / "backup").read_bytes()
     assert read_version(older, "acme") == OLD_VERSION
-    restore_backup(older, tmp_path / "backup", "acme")
+    rebuild_database(restored := str(tmp_path / "restored.db"), "acme", [tmp_path / "backup"], at=START + DAY)
     assert head is not None
-    assert (head_of(older), (tmp_path / "backup").read_bytes()) == (head, kept)
+    assert (head_of(restored), (tmp_path / "backup").read_bytes()) == (head, kept)
 
 
 def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older: str, tmp_path: Path) -> None:
@@ -209,7 +211,7 @@ def test_a_database_or_backup_from_an_earlier_release_candidate_is_refused_and_l
         with refused():
             write_backup(database, tmp_path / "new.backup", "acme")
         with refused():
-            restore_backup(database, current, "acme")
+            rebuild_database(database, "acme", [current], at=START + DAY)
     with refused():
-        restore_backup(str(tmp_path / "new.db"), old, "acme")
+        rebuild_database(str(tmp_path / "new.db"), "acme", [old], at=START + DAY)
     assert contents() == before

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Attacks on the recovery procedures, played with real commands."""
 
-import os
 import re
 import shutil
 from argparse import Namespace
@@ -32,7 +31,6 @@ from tests.harness.keys import key
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.unchecked_log import UncheckedLog
-from tests.harness.waiting import eventually
 from tests.policy.harness import first_proposal
 
 pytestmark = pytest.mark.slow
@@ -261,29 +259,15 @@ def test_a_team_recovers_from_a_coordinator_that_showed_a_block_to_one_administr
     exports.append(team.carry_log("bob", OPERATOR))
     team.stop()
 
-    proposed = team.run(
-        OPERATOR, f"coordinator restore {' '.join(exports)} --new-log --no-status --json"
-    ).json
-    assert len(proposed["conflicting"]) == 1
+    restore = f"coordinator restore {' '.join(exports)} --new-log --no-status --json"
+    assert team.run(OPERATOR, restore, exit_code=3).code == "log.fork"
+    proposed = team.run(OPERATOR, f"{restore} --discard {exports[0]}").json
     team.serve()
-    team.run("alice", f"join {proposed['invitations']['alice']} --yes")
+    assert "get no warning" not in team.confirm("alice", f"join {proposed['invitations']['alice']}").text
     join = f"join {proposed['invitations']['bob']}"
     assert (
         team.run("bob", f"{join} --yes", exit_code=3).code_and_cause == "proposal.needs_review unseen_blocks"
     )
-    keyboard, terminal = os.openpty()
-    try:
-        process = team.spawn("bob", join, stdin=terminal)
-
-        def confirm() -> bool:
-            os.write(keyboard, b"yes\n")
-            return process.poll() is not None
-
-        # The prompt discards whatever was typed before it appeared.
-        eventually(confirm, pause=0.5)
-        assert "The new log blocks keys of carol" in team.finish(process).text
-    finally:
-        os.close(keyboard)
-        os.close(terminal)
+    assert "The new log blocks keys of carol" in team.confirm("bob", join).text
     for name in "alice", "bob":
         assert "--unblock carol" in team.run(name, "policy show").text

@@ -63,7 +63,8 @@ def test_a_split_view_is_detected_and_proved_and_the_coordinator_is_replaced(tea
     restore = f"coordinator restore {team.carry_log('bob', 'new')} --new-log --no-status {place} --json"
     lines = team.run("new", restore).json["invitations"]
     team.serve("new")
-    for name in ("alice", "bob", "carol"):
+    team.confirm("alice", f"join {lines['alice']}")
+    for name in ("bob", "carol"):
         team.run(name, f"join {lines[name]} --yes")
     team.release("1.2")
     team.publish("widget@1.2")

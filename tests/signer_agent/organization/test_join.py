@@ -198,10 +198,9 @@ def test_a_member_signs_a_restored_log_only_once_it_has_all_entries_from_their_r
         "invitations"
     ]
     team.serve("next")
-    for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
-        refused = team.run("bob", line, exit_code=3)
-        assert refused.code == "log.behind"
-        assert refused.text.endswith("export your copy, run: quorumseal fetch --log log.transfer")
+    refused = team.run("bob", f"join {lines['bob']} --yes", exit_code=3)
+    assert refused.text.endswith("your log export: quorumseal fetch --log log.transfer")
+    assert team.run("bob", "policy sign --yes", exit_code=3).text.endswith("to decide: quorumseal join")
     team.run("bob", "fetch --log log.transfer")
     team.copy_to("next", team.computer("bob") / "log.transfer")
     team.stop("next")

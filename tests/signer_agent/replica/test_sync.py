@@ -214,7 +214,7 @@ def test_a_new_log_that_forgets_a_revocation_is_not_followed(agent_factory: Agen
     dan, agent_factory.link.org = agent_factory.synced("dan"), backup
     backup.now += DAY / 24
     agent_factory.link.start_new_log()
-    assert code_of(dan.sync) == "log.broken"
+    assert code_of(dan.sync) == "log.seal"
 
 
 def test_a_coordinator_that_serves_a_finished_log_again_is_reported_as_rolled_back(

@@ -47,9 +47,9 @@ def without_replica(agent_factory: AgentFactory, agent: Agent) -> Agent:
     return agent_factory.open(agent.settings.name)
 
 
-@pytest.mark.parametrize(("more_entries", "code"), [(0, "log.behind"), (9, "log.fork")])
+@pytest.mark.parametrize("more_entries", [0, 9])
 def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
-    agent_factory: AgentFactory, more_entries: int, code: str
+    agent_factory: AgentFactory, more_entries: int
 ) -> None:
     org = agent_factory.org
     asked = org.submit_request()
@@ -62,9 +62,9 @@ def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
     for _ in range(more_entries):
         without_veto.force("note")
     agent_factory.link.org = without_veto
-    assert code_of(alice.sync) == code
+    assert code_of(alice.sync) == "log.behind cosigned"
     assert len(agent_factory.link.cosigned) == 1
-    assert bool(alice.replica.split_view_proofs()) == (code == "log.fork")
+    assert alice.refresh() is None
 
 
 def test_a_witness_that_lost_its_replica_still_cosigns_the_same_history_and_a_new_log(

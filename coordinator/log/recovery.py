@@ -1,0 +1,255 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rebuilds the database from sources that may be edited, incomplete, or from both sides of a split view.
+
+A source is a log export, a backup, or the current database. Only its entries count, and they are replayed
+with the same rules that agents use. An edited snapshot or index in a backup therefore has no effect.
+
+1. The sources are replayed into temporary databases, one for each history. A source that agrees with a longer
+   one is only compared with it, so the usual restore replays the log once.
+2. The history that has every effective entry of the others wins. If there is none, nothing changes, because
+   only a person may discard anything (see ``quorumseal.replay.discards``).
+3. If the current database is a prefix of that history, the missing entries are appended, which works while a
+   coordinator runs. Otherwise, or if there is a backup, the database is moved aside and replaced.
+"""
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager, suppress
+from datetime import datetime
+from functools import partial
+from itertools import chain, permutations
+from pathlib import Path
+from typing import Final
+
+from coordinator.log.backup import is_backup, open_backup, replace_database, temporary_directory
+from coordinator.log.head import LogHead, load_head
+from coordinator.log.log_import import import_log, read_database, read_entries
+from coordinator.storage.database_copy import copy_key_values
+from coordinator.storage.storage import Storage
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.messages.discards import loss_texts
+from quorumseal.replay.discards import History, Loss, find_losses
+from quorumseal.rpc.transfer_files import Item, read_transfer_file
+from quorumseal.rpc.transport import LogPage
+from quorumseal.statements.attachments import Attachment
+from quorumseal.terminal.screen import count_meter
+from quorumseal.terminal.untrusted_text import shell_quote
+
+DATABASE: Final = Path("database")
+"""The name by which messages and ``--discard`` refer to the current database."""
+_DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.unusable")
+
+
+class RestoreResult(Frozen):
+    """The state of the database after a restore."""
+
+    head: LogHead | None
+    former: str | None = None
+    """Where the previous database was moved, if it was replaced."""
+    is_former_damaged: bool = False
+    losses: tuple[Loss, ...] = ()
+    """What only the discarded sources have."""
+
+    @property
+    def entries(self) -> int:
+        return 0 if self.head is None else self.head.state.size
+
+
+class _Source(Frozen, kw_only=False):
+    name: Path
+    read: Callable[[], Iterator[Item]]
+    size: int
+    storage: Storage | None
+
+
+class _Branch(Frozen, kw_only=False):
+    """A temporary database with one verified history, and the sources that agree with it."""
+
+    storage: Storage
+    sources: list[_Source]
+
+
+def rebuild_database(
+    database: str,
+    organization: str,
+    files: Sequence[Path],
+    discarded: Sequence[Path] = (),
+    *,
+    at: datetime,
+    check_head: Callable[[LogHead], None] = lambda _: None,
+    check_stopped: Callable[[], None] = lambda: None,
+) -> RestoreResult:
+    """Give the database the one history that has everything in ``files`` and in the database itself.
+
+    Args:
+        database: The path or URL of the database, which may be missing or damaged.
+        organization: The name of the organization.
+        files: The log exports and backups.
+        discarded: The sources that the operator has decided to give up, which may include ``DATABASE``.
+        at: The current time.
+        check_head: Raises an error if the chosen history must not be restored.
+        check_stopped: Raises an error if the database must not be replaced.
+
+    Raises:
+        UserFacingError: A file is invalid, or the sources conflict (``log.fork``). Nothing is changed.
+    """
+    with temporary_directory(database) as directory:
+        with ExitStack() as stack:
+            replayer = _Replayer(stack, directory, database, organization, at)
+            kept = replayer.replay([name for name in (DATABASE, *files) if name not in discarded])
+            winner = _choose(kept)
+            # An invented organization of the same name must not get to block keys or to mark versions.
+            first, others = _first_policy(winner), replayer.replay(discarded)
+            related = (other for other in others if first and _first_policy(other) == first)
+            losses = tuple(loss for other in related for loss in _find_losses(other, winner))
+            sources = [*{source.name: source for branch in kept for source in branch.sources}.values()]
+            current = next((source.storage for source in winner.sources if source.name == DATABASE), None)
+            target = winner.storage if current is None or any(map(is_backup, files)) else current
+            if head := _find_head(winner.storage):
+                check_head(head)
+                items = (item for source in sources if source.storage is not target for item in source.read())
+                attachments = (item for item in items if isinstance(item, Attachment))
+                head = import_log(target, chain(read_database(winner.storage), attachments), at=at)
+            elif discarded:
+                raise UserFacingError(
+                    "usage.arguments", "No log is left to restore", "Discard fewer sources."
+                )
+            if target is current:
+                return RestoreResult(head=head, losses=losses)
+            check_stopped()
+            # The newest source comes last, so that an old backup cannot bring back a withdrawn invitation.
+            for source in sorted(sources, key=lambda source: (source.size, source.name == DATABASE)):
+                if source.storage is not None:
+                    copy_key_values(source.storage.engines, target.engines)
+        former = replace_database(database, Path(str(target.engines.file)))
+    return RestoreResult(head=head, former=former, is_former_damaged=replayer.is_damaged, losses=losses)
+
+
+class _Replayer:
+    """Opens sources, and replays them into temporary databases that stay open until ``stack`` closes."""
+
+    def __init__(
+        self, stack: ExitStack, directory: Path, database: str, organization: str, at: datetime
+    ) -> None:
+        self._stack, self._directory, self._at = stack, directory, at
+        self._database, self._organization = database, organization
+        self.is_damaged = False
+        """Whether the current database was ignored, because it is missing or cannot be replayed."""
+
+    def replay(self, names: Sequence[Path]) -> list[_Branch]:
+        """Return a branch for each different history. There is always one, but its log may be empty."""
+        sources, branches = list[_Source](), list[_Branch]()
+        for name in dict.fromkeys(names):
+            with self._reading(name):
+                sources.append(self._open(name))
+        for source in sorted(sources, key=lambda source: source.size, reverse=True):
+            if not [branch for branch in branches if _try_to_add(source, branch, self._at)]:
+                with self._reading(source.name):
+                    _add(source, branch := self._new_branch(), self._at)
+                    branches.append(branch)
+        return branches or [self._new_branch()]
+
+    def _open(self, name: Path) -> _Source:
+        storage, read = None, partial(read_transfer_file, str(name))
+        if name == DATABASE:
+            storage = self._stack.enter_context(closing(Storage(self._database, self._organization)))
+            _find_head(storage)  # Entries cannot be appended to a database whose head is damaged.
+        elif is_backup(name):
+            storage = self._stack.enter_context(
+                closing(open_backup(name, self._new_file(), self._organization))
+            )
+        if storage is not None:
+            read = partial(read_database, storage)
+        return _Source(
+            name, read, sum(len(item.entries) for item in read() if isinstance(item, LogPage)), storage
+        )
+
+    def _new_branch(self) -> _Branch:
+        storage = Storage(str(self._new_file()), self._organization, create=True)
+        return _Branch(self._stack.enter_context(closing(storage)), [])
+
+    def _new_file(self) -> Path:
+        return self._directory / f"{os.urandom(8).hex()}.db"
+
+    @contextmanager
+    def _reading(self, name: Path) -> Iterator[None]:
+        """Name the source in any error. Damage to the current database only ends the block."""
+        try:
+            yield
+        except QuorumsealError as error:
+            if not isinstance(error, UserFacingError):
+                # A slow clock must not make an intact database count as damaged.
+                code = "clock.behind" if error.code == "log.time" else "backup.unusable"
+                next_step = "Check this computer's clock. If it is correct, give that file to your auditor."
+                error = UserFacingError(code, f"its log is invalid ({error.code_and_cause})", next_step)
+            if name == DATABASE and error.code in _DAMAGE:
+                self.is_damaged = True
+                return
+            error.lead = f"Nothing was changed, because {shell_quote(str(name))} cannot be restored"
+            raise error from None
+
+
+def _add(source: _Source, branch: _Branch, at: datetime) -> None:
+    """Import a source's entries, atomically. This only compares the entries that the branch already has."""
+    show = count_meter("Checking entries")
+
+    def read_pages() -> Iterator[LogPage]:
+        done = 0
+        for page in (item for item in source.read() if isinstance(item, LogPage)):
+            yield page
+            show(done := done + len(page.entries), source.size)
+
+    try:
+        if source.size:
+            import_log(branch.storage, read_pages(), at=at)
+    finally:
+        show(source.size, source.size)
+    branch.sources.append(source)
+
+
+def _try_to_add(source: _Source, branch: _Branch, at: datetime) -> bool:
+    """Return whether the source agrees with the branch. If not, a replay on its own shows if it is valid."""
+    with suppress(QuorumsealError):
+        _add(source, branch, at)
+    return source in branch.sources
+
+
+def _choose(branches: Sequence[_Branch]) -> _Branch:
+    """Return the branch that has every effective entry of the others, or raise ``log.fork``."""
+    pairs = [(side, kept, _find_losses(side, kept)) for side, kept in permutations(branches, 2)]
+    losers = [kept for _, kept, losses in pairs if losses]
+    if winners := [branch for branch in branches if branch not in losers]:
+        return max(winners, key=lambda branch: any(source.name == DATABASE for source in branch.sources))
+    error = UserFacingError(
+        "log.fork",
+        "Nothing was changed, because the sources have conflicting histories",
+        "The policy administrators must decide which history to keep. Prefer the one with the rejections, "
+        "holds, and revocations, and give all files to your auditor. Then repeat this command with "
+        "--new-log, and with --discard FILE for each source of the other histories.",
+    )
+    if len({_first_policy(branch) for branch in branches}) > 1:
+        error.warnings += ("These sources belong to different organizations that have the same name.",)
+    for branch in branches:
+        own = (source for source in branch.sources if any(source not in other.sources for other in branches))
+        names = ", ".join(shell_quote(str(source.name)) for source in own)
+        texts = (text for side, _, losses in pairs if side is branch for text in loss_texts(losses))
+        error.warnings += (f"Only in {names}: {'; '.join(dict.fromkeys(texts)) or 'nothing'}.",)
+    raise error
+
+
+def _find_losses(discarded: _Branch, kept: _Branch) -> list[Loss]:
+    with discarded.storage.reading() as old, kept.storage.reading() as new:
+        readers = ((reader, head) for reader in (old, new) if (head := load_head(reader)))
+        return find_losses(
+            *(History(head.state, reader, partial(read_entries, reader)) for reader, head in readers)
+        )
+
+
+def _first_policy(branch: _Branch) -> str | None:
+    return head.state.policy.lineage[0] if (head := _find_head(branch.storage)) else None
+
+
+def _find_head(storage: Storage) -> LogHead | None:
+    with storage.reading() as reader:
+        return load_head(reader)

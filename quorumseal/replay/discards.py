@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Works out what is lost if one history of an organization is discarded in favor of another (ADR 60).
+
+After a split view, a recovery must choose one history. A program cannot make that choice safely, because the
+attacker decides how long each history is, and which members see it. ``coordinator restore`` and ``join``
+therefore both use ``find_losses``, and ask a person unless the result is empty.
+
+An effective entry counts as kept only if the same entries precede it in its log. Otherwise, a forged history
+could repeat every effective entry, but omit the cosignatures or insert an entry that invalidates a note.
+
+The policy that starts the new log lists the affected versions in the setting ``discarded``, so that approvers
+are warned even if they never saw the discarded history.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from hashlib import sha256
+from itertools import dropwhile
+from typing import Literal
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import EntryType, read_body
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Rejection
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import approved_request, load_ceremony, release_name
+from quorumseal.replay.key_blocks import keys_of
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
+from quorumseal.replay.seals import is_effective
+from quorumseal.replay.statement_checks import read_statement
+
+
+class History(Frozen, kw_only=False):
+    """A verified copy of all of an organization's logs."""
+
+    state: LogState
+    store: LogHistory
+    read_entries: Callable[[], Iterable[bytes]]
+    """Returns every entry, starting at the first entry of the first log."""
+
+
+class Loss(Frozen):
+    """One thing that only a discarded history has."""
+
+    kind: Literal["policy", "block", "rejection", "outcome", "other"]
+    release: str = ""
+    """For a rejection or an outcome, the affected version as ``PRODUCT@VERSION``."""
+    action: Action | None = None
+    """For an outcome, what was approved."""
+    signer: str = ""
+    """The signer of a rejection, or the owner of blocked keys."""
+    keys: frozenset[str] = frozenset()
+    """For a block, the IDs of the keys that would work again."""
+    rejection: Envelope | None = None
+    is_confirmed: bool = False
+    """Whether the discarded history confirms a stop, or has the cosignatures for a release's bundle."""
+
+
+def find_losses(discarded: History, kept: History) -> list[Loss]:
+    """Return what only ``discarded`` has. The result is empty only if ``kept`` has every effective entry."""
+    shared = (prefix for prefix, _ in _effective_entries(kept))
+    own = dropwhile(lambda pair: pair[0] == next(shared, None), _effective_entries(discarded))
+    losses = [_describe(stored, discarded, kept.store) for _, stored in own]
+    old, new = discarded.state, kept.state
+    stopped = old.blocked.union(key.id for key in old.policy.revoked_keys) - new.blocked
+    names = sorted({signer.name for signer in (*new.policy.signers, *new.root.signers)}) if losses else []
+    owned = ((name, stopped & keys_of(name, new.policy, new.root)) for name in names)
+    return losses + [Loss(kind="block", signer=name, keys=keys) for name, keys in owned if keys]
+
+
+def _effective_entries(history: History) -> Iterator[tuple[bytes, StoredEntry]]:
+    """Yield each effective entry, with a hash of its log up to and including that entry."""
+    firsts, prefix = {stored.position for stored in history.store.find(index_keys.LOGS)}, b""
+    for position, data in enumerate(history.read_entries()):
+        prefix = sha256((b"" if position in firsts else prefix) + data).digest()
+        if is_effective((stored := StoredEntry(position, data)).entry):
+            yield prefix, stored
+
+
+def _describe(stored: StoredEntry, discarded: History, kept: LogHistory) -> Loss:
+    """Describe an entry from after the split. It is of the kind ``other`` if ``kept`` has its content too."""
+    entry, loss = stored.entry, Loss(kind="other")
+    if entry.type is EntryType.POLICY and not kept.find(index_keys.policy(entry.policy)):
+        return Loss(kind="policy")
+    if entry.type is EntryType.STATEMENT:
+        statement = read_statement((envelope := read_body(entry, Envelope)).payload)
+        if isinstance(statement, Rejection) and not kept.find(index_keys.statement(statement.digest)):
+            loss = Loss(kind="rejection", signer=statement.signer, rejection=envelope)
+    elif entry.type is EntryType.COMMIT:
+        same_request = kept.find(index_keys.ceremony(entry.ceremony or ""))
+        if all(other.data != stored.data for other in same_request):
+            loss = Loss(kind="outcome", action=approved_request(discarded.store, stored).action)
+    if loss.kind == "other":
+        return loss
+    ceremony = load_ceremony(discarded.store, entry.ceremony or "")
+    is_release = loss.action is not None and loss.action.releases
+    is_confirmed = ceremony.is_witnessed if is_release else discarded.state.is_confirmed(stored)
+    return replace(loss, release=release_name(ceremony.request), is_confirmed=is_confirmed)
+
+
+def is_discarded(history: LogHistory, product: str, version: str) -> bool:
+    """Return whether a recovery discarded a decision on a version, and no quorum has decided on it since.
+
+    A hold or a break-glass release does not settle the matter, because neither needs the regular quorum.
+    """
+    for policy in history.find(index_keys.discarded(f"{product}@{version}"), newest=1):
+        requests = find_backward(history, index_keys.requests(product, version), after=policy.position)
+        later = (load_ceremony(history, stored.entry.ceremony or "") for stored in requests)
+        return not any(found.is_committed and not found.request.action.is_temporary for found in later)
+    return False

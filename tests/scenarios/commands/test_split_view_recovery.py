@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Follows an organization through a recovery from a coordinator that hid a veto, with the real commands."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.harness.operator_cli import mark_database_as_unmoved
+from tests.harness.process_org import CommandResult
+from tests.recovery.machines import OPERATOR, Machines, open_machines
+
+pytestmark = pytest.mark.slow
+ROLES = {"alice": "engineering", "bob": "security", "carol": "release", "dan": "release"}
+
+
+def run(machines: Machines, who: str, line: str, *, types_yes: bool = False) -> CommandResult:
+    answer = machines.run(who, line, types_yes=types_yes)
+    assert answer.exit == 0, answer.text
+    return answer
+
+
+def hide_carols_veto(machines: Machines, place: str) -> None:
+    """Log Carol's veto of widget 1.0 on a branch that only she sees, and make the other branch longer."""
+    signers = " ".join(f"--signer {name}={role}" for name, role in ROLES.items())
+    created = run(machines, OPERATOR, f"coordinator init acme --product widget {signers} {place} --json")
+    machines.start_coordinator()
+    for name, line in created.json["invitations"].items():
+        run(machines, name, f"join {line} --new-key --no-passphrase --no-at-login --no-wait", types_yes=True)
+        for version in "1.0", "2.0", "3.0", "4.0":
+            (machines.directory(name) / f"widget-{version}.txt").write_text(version)
+    for name in *ROLES, *ROLES:
+        run(machines, name, "join --no-at-login --no-wait", types_yes=True)
+    run(machines, "alice", "request widget@1.0 widget-1.0.txt --yes")
+    machines.stop_coordinator()
+    data = machines.coordinator_directory
+    saved = shutil.copytree(data, data.with_name("saved"))
+    machines.start_coordinator()
+    run(machines, "carol", "reject widget@1.0 --reason backdoor --yes")
+    machines.stop_coordinator()
+    shutil.rmtree(data)
+    mark_database_as_unmoved(saved.rename(data) / "coordinator.db")
+    machines.start_coordinator()
+    for version in "2.0", "3.0", "4.0":
+        run(machines, "alice", f"request widget@{version} widget-{version}.txt --yes")
+    machines.stop_coordinator()
+    shutil.rmtree(data)
+
+
+def test_a_recovery_discards_a_veto_only_if_people_agree_and_then_warns_every_approver(
+    tmp_path: Path,
+) -> None:
+    with open_machines(tmp_path) as machines:
+        place = f"--address {machines.address} --listen {machines.address}"
+        hide_carols_veto(machines, place)
+        for name in ROLES:
+            run(machines, name, f"fetch --log {name} --to ../{OPERATOR}")
+        restore = f"coordinator restore {' '.join(ROLES)} --new-log --no-status {place} --json"
+
+        assert machines.run(OPERATOR, restore).exit == 3
+
+        lines = run(machines, OPERATOR, f"{restore} --discard carol").json["invitations"]
+        machines.start_coordinator()
+        assert machines.run("carol", f"join {lines['carol']} --yes").code == "log.seal"
+        assert machines.run("alice", f"join {lines['alice']} --yes").code == "proposal.needs_review"
+        for name in "carol", "alice", "bob", "dan":
+            run(machines, name, f"join {lines[name]}", types_yes=True)
+        for name, line in ("alice", "request"), ("dan", "review"), ("dan", "show"):
+            files = "widget-1.0.txt" if line == "request" else ""
+            assert "A recovery discarded" in machines.run(name, f"{line} widget@1.0 {files}").text
+        assert machines.run("alice", "request widget@1.0 widget-1.0.txt --yes").exit == 3
+        assert "Split view" in machines.run("carol", "audit check").text
