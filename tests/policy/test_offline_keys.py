@@ -152,12 +152,13 @@ def test_a_stolen_offline_key_is_replaced_and_never_listed_again(org: InMemoryOr
     assert "is revoked" in error_of(lambda: with_offline_keys(org, SAFES))
 
 
-@pytest.mark.parametrize("options", [{}, {"revoke": names("alice")}, {"unblock": names("bob")}])
+@pytest.mark.parametrize(
+    "options", [{}, {"revoke": names("alice"), "unblock": names("dan")}, {"unblock": names("dan")}]
+)
 def test_a_draft_never_revokes_a_blocked_offline_key_by_default(org: InMemoryOrg, options: Any) -> None:
     for thief in "bob", "carol":
         org.block("alice", thief, keys=key_ids("alice/safe"))
-    for colleague in "alice", "carol":
-        org.block("bob", colleague)
+        org.block("dan", thief)
     assert "An offline key of alice is blocked" in error_of(lambda: draft_edit(org, **options))
 
 
