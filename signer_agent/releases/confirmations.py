@@ -77,7 +77,8 @@ class StopReport(Frozen, kw_only=True):
             screen.say(Severity.WAITING, text)
         elif self.subject and self.is_confirmed:
             screen.say(Severity.PROVED, f"Confirmed. The coordinator can no longer ignore {self.subject}.")
-        colleagues = self.people & agent.state.policy.persons
+        # During the initial setup, the report is empty and the agent has no log yet.
+        colleagues = self.people & agent.state.policy.persons if self.people else frozenset()
         if self.people:
             risk = "Until they have, a compromised coordinator could ignore it."
             advice = " Tell them directly." if colleagues else ""
