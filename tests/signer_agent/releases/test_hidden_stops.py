@@ -17,7 +17,7 @@ from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolder
 from signer_agent.release_key.signing_host import adopt_policy
 from tests.harness.agents import branch_of, code_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, names, signer
+from tests.harness.documents import ARTIFACT, DAY, names, signer, subject
 from tests.harness.in_memory_org import ROOT, SETTINGS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
 from tests.harness.process_org import CommandResult
@@ -128,7 +128,8 @@ def test_approvers_on_a_branch_refuse_a_request_that_lists_the_veto(people: CliO
 
 
 def test_a_veto_ends_a_parallel_request_for_the_version(people: CliOrg) -> None:
-    decoy, real = people.org.submit_request(), people.org.submit_request("bob")
+    decoy = people.org.submit_request(artifacts=(subject(content=b"one byte differs"),))
+    real = people.org.submit_request("bob")
     vetoed = people.run("carol", f"{VETO} --request {decoy.digest}")
     for name in "dan", "alice":
         people.run(name, APPROVE, exit_code=None)
@@ -192,14 +193,18 @@ def test_a_revocation_that_is_withheld_from_enough_holders_names_them(people: Cl
 
 @pytest.mark.policy(log=witnessed_log("bob"), release_keys=listing())
 def test_a_policy_that_is_withheld_from_the_signing_host_is_an_error(
-    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     def serve_receipt_for(policy: str) -> None:
         receipts = Receipts(receipts=(sign_receipt(policy, secret("release")),), is_sending=False)
         monkeypatch.setattr(people.link, "call_add_on", lambda *_: canonical_json(receipts.to_json()))
 
     serve_receipt_for(people.org.state.policy.digest)
+    host = ReleaseKeyHarness(tmp_path)
+    host.org = branch_of(people.org)
     result = renew_policy(people, monkeypatch)
+    assert host.sign(host.question(host.org.release(witness="bob")))  # It still trusts the old keys.
+
     assert result.exit == 5
     missing = "Not confirmed yet: the signing host for widget has not received the new policy."
     assert f"{missing} If this is urgent, shut them down until they have." in result.text
