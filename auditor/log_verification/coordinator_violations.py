@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import date, datetime
-from typing import Final, TypeVar
+from typing import Final
 
 from auditor.log_verification.formatting import (
     ending_text,
@@ -26,6 +26,7 @@ from quorumseal.kernel.entries import Entry, EntryType, read_body
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, end_reason_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
@@ -45,7 +46,6 @@ from quorumseal.terminal.times import time_text
 
 MAX_VIOLATIONS_PER_DAY: Final = 100
 """The limit per violation code, so that a flood of one kind cannot exhaust memory or hide other kinds."""
-_Statement = TypeVar("_Statement", bound=Statement)
 
 
 class Violation(Frozen):
@@ -85,7 +85,7 @@ class ViolationDetector:
         """Record a violation if the coordinator should have refused this request or decision."""
         ignored_codes = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
         if any(isinstance(notes, Unreadable) for notes in (ceremony.notes, statement_notes(statement))):
-            statement = _without_unknown_notes(statement)
+            statement = replace(statement, notes=_plain_notes(statement))
             ignored_codes.add("request.open_exists")  # The notes may say that it supersedes the open request.
             if earlier := before.open_ceremonies.get(ceremony.request.digest):
                 readable = {ceremony.request.digest: _without_unreadable(earlier)}
@@ -218,13 +218,11 @@ class ViolationDetector:
             self.violations.append(Violation(at=at, code=code, message=message + more, position=position))
 
 
-def _without_unknown_notes(statement: _Statement) -> _Statement:
-    """Return a statement without its notes, except for a request's vetoes, which every version reads."""
-    if not isinstance(statement, Request) or "vetoes" not in (notes := statement.notes or {}):
-        return replace(statement, notes=None)
-    return replace(
-        statement, notes={**RequestNotes(deadline=statement.expires).to_json(), "vetoes": notes["vetoes"]}
-    )
+def _plain_notes(statement: Statement) -> dict[str, JsonValue] | None:
+    """Return what to use in place of unreadable notes: only a request's vetoes, which every version reads."""
+    if isinstance(statement, Request) and (vetoes := (statement.notes or {}).get("vetoes")):
+        return {**RequestNotes(deadline=statement.expires).to_json(), "vetoes": vetoes}
+    return None
 
 
 def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
@@ -235,7 +233,7 @@ def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
     """
     if not isinstance(ceremony.notes, Unreadable):
         return ceremony
-    request = _without_unknown_notes(ceremony.request)
+    request = replace(ceremony.request, notes=_plain_notes(ceremony.request))
     with_request = replace(ceremony.ceremony, request=request)
     return replace(ceremony, ceremony=with_request, notes=request_notes(request))
 

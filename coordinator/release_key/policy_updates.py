@@ -84,10 +84,8 @@ class PolicySender:
         with self._context.log() as (state, _):
             return state.policy.digest != self._progress[0]
 
-    def _handle_receipts_call(self, call: ServiceCall) -> bytes:
-        tried, receipts = self._progress
-        response = Receipts(receipts=tuple(receipts.values()), is_sending=tried.encode() != call.message)
-        return canonical_json(response.to_json())
+    def _handle_receipts_call(self, _: ServiceCall) -> bytes:
+        return canonical_json(Receipts(receipts=tuple(self._progress[1].values())).to_json())
 
 
 def _not_confirmed(cause: str, next_step: str) -> UserFacingError:

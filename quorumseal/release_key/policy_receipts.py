@@ -5,7 +5,6 @@ The release key signs each receipt, and signers' agents verify it themselves. A 
 therefore withhold a policy from a signing host, but cannot falsely claim that the host received it.
 """
 
-import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Annotated, Final
@@ -18,10 +17,9 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.json_messages import read_object
-from quorumseal.statements.notes import Unreadable
+from quorumseal.statements.policy_settings import holders_of
 
 RECEIPTS_CALL: Final = "policy-receipts"
-_POLL_SECONDS: Final = 0.2
 _MAX_RECEIPTS: Final = 1000
 
 
@@ -37,8 +35,6 @@ class Receipts(JsonObject):
     """The coordinator's unverified response to an agent that asks which signing hosts have a policy."""
 
     receipts: Annotated[tuple[Envelope, ...], Bounds(0, _MAX_RECEIPTS)]
-    is_sending: bool
-    """True until the coordinator has tried to send the policy to every signing host once."""
 
 
 def sign_receipt(policy: str, key: PrivateKey) -> Envelope:
@@ -53,28 +49,20 @@ def find_unconfirmed_keys(state: LogState, receipts: Iterable[Envelope]) -> list
     """
     payload = write_payload(PolicyReceipt(policy=state.policy.digest))
     current = [receipt for receipt in receipts if receipt.payload == payload]
-    holders = None if isinstance(state.settings, Unreadable) else state.settings.holders
-    shared = holders.key if holders else None
+    shared = holders.key if (holders := holders_of(state.policy)) else None
     keys = (listed.key for listed in state.policy.release_keys if listed.key.id != shared)
     return [key for key in keys if not any(map(key.has_signed, current))]
 
 
-def fetch_unconfirmed_keys(
-    call_add_on: Callable[[str, bytes], bytes], state: LogState, *, wait_seconds: float
-) -> list[Key]:
+def fetch_unconfirmed_keys(call_add_on: Callable[[str, bytes], bytes], state: LogState) -> list[Key]:
     """Fetch the policy receipts from the coordinator, and return the release keys that have no valid receipt.
 
     This function runs in an agent.
-
-    Args:
-        wait_seconds: How long to wait while the coordinator reports that it is still sending the policy.
     """
-    unconfirmed, deadline = find_unconfirmed_keys(state, ()), time.monotonic() + wait_seconds
+    unconfirmed = find_unconfirmed_keys(state, ())
     with suppress(QuorumsealError):  # If the response is missing or unreadable, the keys stay unconfirmed.
-        while unconfirmed:
-            response = read_object(call_add_on(RECEIPTS_CALL, state.policy.digest.encode()), Receipts)
-            unconfirmed = find_unconfirmed_keys(state, response.receipts)
-            if not response.is_sending or time.monotonic() >= deadline:
-                break
-            time.sleep(_POLL_SECONDS)
+        if unconfirmed:
+            return find_unconfirmed_keys(
+                state, read_object(call_add_on(RECEIPTS_CALL, b""), Receipts).receipts
+            )
     return unconfirmed

@@ -96,7 +96,7 @@ def _approve(
     request, subject = ceremony.request, describe_request(ceremony.request)
     approved = approved_roles(agent, request)
     if approved and choices.roles <= approved and (ceremony.ending is None or ceremony.is_committed):
-        return context.finish(release, f"You have already approved {subject}.", request=request)
+        return context.finish(release, f"You have already approved {subject}.", request=request.digest)
     context.check_open(ceremony)
     draft = draft_approval(agent, request, choices)
     check_may_approve(agent, draft, request)
@@ -116,5 +116,5 @@ def _approve(
     result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
     targets = plain(publication_targets(agent, request))
     return context.finish(
-        release, result, {"findings": plain(review.findings), "targets": targets}, request=request
+        release, result, {"findings": plain(review.findings), "targets": targets}, request=request.digest
     )

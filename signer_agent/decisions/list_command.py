@@ -24,7 +24,7 @@ from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import ratification_text
 from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.confirmations import examine_stops, newest_stops
+from signer_agent.releases.confirmations import StopReport, examine_stops, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, request_option
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
@@ -71,11 +71,9 @@ def run(options: Options) -> int:
         backlog = find_backlog(context.agent.state, context.agent.history, at=now())
         to_resume, to_renew = backlog.to_resume.get(context.name, []), backlog.to_renew.get(context.name, [])
         to_sign, emergencies = _proposals_to_sign(context), _recent_emergencies(context, options.product)
-        # An old copy of the log would name people who have long since received a stop.
-        report = examine_stops(context.agent, newest_stops(context.agent) if context.agent.is_current else [])
         if context.as_json:
             again = {
-                **report.to_json(),
+                **_examine_stops(context).to_json(ExitCode.DONE),
                 "to_sign": to_sign,
                 "to_resume": [ceremony.release for ceremony in to_resume],
                 "to_renew": [ceremony.release for ceremony in to_renew],
@@ -86,19 +84,18 @@ def run(options: Options) -> int:
         else:
             duties = [*_duties(context, emergencies, to_sign)]
             _draw(
-                context,
-                records,
-                duties,
-                has_more=has_more,
-                to_resume=len(to_resume),
-                to_renew=len(to_renew),
-                unconfirmed=report.summary,
+                context, records, duties, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew)
             )
             if context.agent.state.policy.expires <= now():
                 context.screen.say(Severity.CRITICAL, "The policy has expired, so nothing can be released.")
                 label = "To renew the policy, an administrator must run:"
                 context.screen.command(label, context.command("policy edit --renew"))
     return ExitCode.DONE
+
+
+def _examine_stops(context: CommandContext) -> StopReport:
+    """Report on the current log, unless an old copy of it would name people who have since caught up."""
+    return examine_stops(context.agent, newest_stops(context.agent) if context.agent.is_current else [])
 
 
 def _order_releases(context: CommandContext, product: str | None, count: int) -> list[ReleaseId]:
@@ -175,7 +172,6 @@ def _draw(
     has_more: bool,
     to_resume: int,
     to_renew: int,
-    unconfirmed: str,
 ) -> None:
     screen, mine = context.screen, [record for record in records if record.awaits(context.name)]
     for duty in reversed(duties):
@@ -193,7 +189,7 @@ def _draw(
             "No requests are waiting for your approval." if records else "No one has requested a release yet."
         )
         screen.say(Severity.FACT, summary)
-    if unconfirmed:
+    if unconfirmed := _examine_stops(context).summary:
         screen.say(Severity.WAITING, unconfirmed)
     if records:
         screen.line()

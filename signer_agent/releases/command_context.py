@@ -11,10 +11,10 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
-from quorumseal.kernel.statements import Request
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, request_in
 from quorumseal.replay.discards import is_discarded
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
@@ -129,31 +129,23 @@ class CommandContext:
             code = _ENDED_CODES[ceremony.ending]
             raise UserFacingError(code, reason, "To see the release's status, run:", command=show)
 
-    def check_not_too_late(self, rejected: Request) -> None:
-        """Raise an error that suggests a hold if a version is approved, and no request is left to reject."""
-        release = ReleaseId.of(rejected)
-        record = self.agent.record(self.ceremonies(release), {})
-        is_approved = record.verdict.state in (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS)
-        if rejected.action.releases and is_approved and not any(other.is_open for other in record.requests):
-            reason, hold = (
-                f"Too late: {release} is already approved",
-                f"hold {release.argument} --reason TEXT",
-            )
-            raise UserFacingError(
-                "request.already_approved", reason, "To suspend it:", command=self.command(hold)
-            )
+    def find_too_late_error(self, digest: str) -> UserFacingError | None:
+        """Return an error that suggests a hold if a request's version is approved, and no request is open."""
+        for request in map(request_in, self.agent.history.find(index_keys.ceremony(digest))[:1]):
+            record = self.agent.record(self.ceremonies(release := ReleaseId.of(request)), {})
+            is_approved = record.verdict.state in (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS)
+            if request.action.releases and is_approved and not any(own.is_open for own in record.requests):
+                reason = f"Too late: {release} is already approved"
+                hold = self.command(f"hold {release.argument} --reason TEXT")
+                return UserFacingError("request.already_approved", reason, "To suspend it:", command=hold)
+        return None
 
     def record(self, release: ReleaseId) -> ReleaseRecord:
         """Build the current release record from the agent's copy of the log."""
         return self.agent.record(self.ceremonies(release))
 
     def finish(
-        self,
-        release: ReleaseId,
-        done: str,
-        more: Mapping[str, object] | None = None,
-        *,
-        request: Request | None = None,
+        self, release: ReleaseId, done: str, more: Mapping[str, object] | None = None, *, request: str = ""
     ) -> int:
         """Print the result of a command and the release's new status, and return the exit code.
 
@@ -161,13 +153,13 @@ class CommandContext:
             release: The release that the command applied to.
             done: A sentence that says what was signed.
             more: Additional fields for the JSON output.
-            request: The request that the user has decided on. If the user has rejected it, or it is an
+            request: The digest of the request that the user decided on. If the user rejected it, or it is an
                 approved hold or revocation, this method waits for the confirmation and reports it.
         """
         is_known = bool(ceremonies_of(self.agent.history, *release))
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)
-        report = await_stops(self.agent, stops_of(self.agent, [request.digest] if request else [], self.name))
+        report = await_stops(self.agent, stops_of(self.agent, [request], self.name))
         record = self.record(release) if is_known else None
         if self.as_json:
             print_json({"done": True, "record": plain(record), **report.to_json(), **(more or {})})

@@ -20,7 +20,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
-from quorumseal.replay.stops import cosigners_of, witness_owner
+from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
 from quorumseal.replay.vetoes import is_cancellation, is_veto
 from quorumseal.statements.policy_settings import agent_keys_of, holders_of, publishers_of
 from quorumseal.terminal.formatting import names_text
@@ -34,7 +34,7 @@ NO_WAIT_VARIABLE: Final = "QUORUMSEAL_NO_WAIT_FOR_PEOPLE"
 _PAUSE_SECONDS: Final = 0.1
 """The delay between polls, which prevents a busy loop if the coordinator responds immediately."""
 _RECEIPT_SECONDS: Final = 0.3
-"""The longest poll while a policy is unconfirmed. A signing host's receipt does not end a poll of the log."""
+"""The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
 
 
@@ -42,7 +42,7 @@ class StopReport(Frozen, kw_only=True):
     """Says whether some stops are confirmed. The report on no stops is empty, and draws nothing."""
 
     subject: str = ""
-    """A description of the newest of the stops, such as ``your veto``."""
+    """A description of the stops, such as ``your veto``."""
     people: frozenset[str] = frozenset()
     """The people who are missing, and the machines that nobody can have started yet."""
     machines: frozenset[str] = frozenset()
@@ -60,10 +60,11 @@ class StopReport(Frozen, kw_only=True):
         """A closed laptop is normal, so only a missing machine is an error."""
         return exit_code_of(_UNCONFIRMED) if self.machines else ExitCode.DONE
 
-    def to_json(self) -> dict[str, object]:
-        """Return the fields to add to a command's JSON output."""
+    def to_json(self, exit_code: int | None = None) -> dict[str, object]:
+        """Return the fields to add to a command's JSON. Pass the command's exit code if it has its own."""
         fields = {"confirmed": self.is_confirmed, "unconfirmed": sorted(self.people | self.machines)}
-        return {**fields, **({"code": _UNCONFIRMED} if self.machines else {})} if self.subject else {}
+        has_failed = (self.exit_code if exit_code is None else exit_code) == ExitCode.WAITING
+        return {**fields, **({"code": _UNCONFIRMED} if has_failed else {})} if self.subject else {}
 
     @property
     def summary(self) -> str:
@@ -114,10 +115,9 @@ def stops_of(agent: Agent, requests: Iterable[str], signer: str | None = None) -
     return stops
 
 
-def newest_stops(
-    agent: Agent, labels: Iterable[str] = (index_keys.POLICIES, index_keys.STOPS)
-) -> list[StoredEntry]:
+def newest_stops(agent: Agent) -> list[StoredEntry]:
     """Return the newest policy and the newest stop. Once they are confirmed, so is the whole current log."""
+    labels = index_keys.POLICIES, index_keys.STOPS
     found = (agent.history.find(label, newest=1, before=agent.state.size) for label in labels)
     return [stored for newest in found for stored in newest if stored.position > 0]
 
@@ -131,28 +131,27 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
     if not stops:
         return StopReport()
     state, policy = agent.state, agent.state.policy
-    current = [stop for stop in stops if stop.position >= state.first]
-    shortfalls = {shortfall for stop in current for shortfall in state.shortfalls(stop)}
-    missing = {name for shortfall in shortfalls for name in shortfall.names}
-    if policy.release_keys and any(stop.entry.type is EntryType.POLICY for stop in current):
+    found = {stop: state.shortfalls(stop) for stop in stops if stop.position >= state.first}
+    for stop in (stop for stop in found if policy.release_keys and stop.entry.type is EntryType.POLICY):
         from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys  # Few commands need this.
 
-        keys = fetch_unconfirmed_keys(agent.transport.call_add_on, state, wait_seconds=0)
-        missing |= {_host_text(listed, policy) for listed in policy.release_keys if listed.key in keys}
+        keys = fetch_unconfirmed_keys(agent.transport.call_add_on, state)
+        hosts = (_host_text(listed, policy) for listed in policy.release_keys if listed.key in keys)
+        found[stop] += [Shortfall(names=frozenset({host}), needed=1) for host in hosts]
+    shortfalls = {shortfall for of_stop in found.values() for shortfall in of_stop}
+    missing = frozenset(name for shortfall in shortfalls for name in shortfall.names)
     needed = max((shortfall.needed for shortfall in shortfalls), default=0)
-    is_one_group = {shortfall.names for shortfall in shortfalls} == {frozenset(missing)}
-    cosigners = cosigners_of(policy).witnesses
-    blocked = missing & {witness_owner(agent.name) for agent in cosigners if agent.key.id in state.blocked}
+    pending = sorted((stop for stop in stops if found.get(stop) != []), key=lambda stop: stop.position)
+    subjects = dict.fromkeys(_describe(agent, stop, is_brief=is_brief) for stop in (pending or stops)[-2:])
+    stolen = (cosigner for cosigner in cosigners_of(policy).witnesses if cosigner.key.id in state.blocked)
+    blocked = sorted(missing & {witness_owner(cosigner.name) for cosigner in stolen})
     return StopReport(
-        subject=_describe(agent, max(current or stops, key=lambda stop: stop.position), is_brief=is_brief),
-        people=policy.persons & missing,
-        machines=frozenset(missing - policy.persons),
-        enough=needed if is_one_group and needed < len(missing) else None,
-        is_in_finished_log=not current,
-        cautions=tuple(
-            f"{name}'s key is blocked, so it confirms nothing until the policy changes."
-            for name in sorted(blocked)
-        ),
+        subject=" or ".join(subjects),
+        people=missing & policy.persons,
+        machines=missing - policy.persons,
+        enough=needed if needed < len(missing) and all(one.names == missing for one in shortfalls) else None,
+        is_in_finished_log=any(stop not in found for stop in stops),
+        cautions=tuple(f"{name}'s key is blocked, so it confirms nothing." for name in blocked),
     )
 
 
@@ -196,27 +195,22 @@ def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     return f"{owner} {kind}" if is_own and is_brief else f"{owner} {kind} of {release}"
 
 
-def _host_text(listed: ReleaseKey, policy: Policy) -> str:
+def _host_text(listed: ReleaseKey, policy: Policy, article: str = "the") -> str:
     is_shared = (holders := holders_of(policy)) is not None and holders.key == listed.key.id
-    return f"the {'threshold key' if is_shared else 'signing host'} for {names_text(sorted(listed.products))}"
+    kind = "threshold key" if is_shared else "signing host"
+    return f"{article} {kind} for {names_text(sorted(listed.products))}"
 
 
 def _added_machines(old: Policy, new: Policy) -> set[str]:
     """Return the agents and signing hosts that a policy adds, so that nobody has started them yet."""
     hosts = {_host_text(listed, new) for listed in new.release_keys if listed.key not in old.keys}
-    return hosts | (
-        {agent.name for agent in agent_keys_of(new)} - {agent.name for agent in agent_keys_of(old)}
-    )
+    return hosts | {agent.name for agent in agent_keys_of(new)} - {agent.name for agent in agent_keys_of(old)}
 
 
 def _cautions_about(agent: Agent, old: Policy, new: Policy) -> Iterator[str]:
     """Yield a warning for each risk of a policy change that no confirmation can rule out."""
     kept = {key.id for key in new.keys}
-    hosts = (
-        _host_text(listed, old).replace("the", "The former", 1)
-        for listed in old.release_keys
-        if listed.key.id not in kept
-    )
+    hosts = (_host_text(key, old, "The former") for key in old.release_keys if key.key.id not in kept)
     for name in (*sorted({*publishers_of(old)} - {*publishers_of(new)}), *hosts):
         yield f"{name} cannot confirm its own removal. Shut it down, and revoke its credentials."
     removed = [witness_owner(witness.name) for witness in old.log.witnesses if witness.key.id not in kept]

@@ -38,7 +38,8 @@ def run(options: Options) -> int:
         stops = stops_of(context.agent, (request.digest for request in record.requests))
         report = examine_stops(context.agent, stops)
         if context.as_json:
-            print_json({"record": plain(record), "current": context.agent.is_current, **report.to_json()})
+            answer = {"record": plain(record), "current": context.agent.is_current}
+            print_json({**answer, **report.to_json(ExitCode.DONE)})
         else:
             draw_record(context.screen, record, context.viewer, explain=options.explain, note=report.summary)
     return ExitCode.DONE

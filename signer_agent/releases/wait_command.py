@@ -27,9 +27,9 @@ witness, your agent cosigns the log while it waits, so that an
 approved release becomes valid.
 
 With --confirmed, wait instead until every rejection, hold, revocation, and
-policy in the current log is confirmed, so that the coordinator can no longer
-ignore it. The exit code is then 0, or 5 after the timeout. It is 3 if one of
-your own statements is missing from the log.
+policy (every stop) in the current log is confirmed, so that the coordinator
+can no longer ignore it. The exit code is then 0, or 5 after the timeout. It is
+3 if one of your own statements is missing from the log.
 
 Exit codes for a release:
   0  The release is approved, and its bundle is ready.
@@ -58,9 +58,7 @@ class Options(AgentOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
-    parser.add_argument(
-        "--confirmed", action="store_true", help="wait until everything that stops a release is confirmed"
-    )
+    parser.add_argument("--confirmed", action="store_true", help="wait until every stop is confirmed")
     parser.add_argument(
         "--timeout", type=_read_seconds, default=inf, metavar="S", help="stop waiting after S seconds"
     )
@@ -114,11 +112,12 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         seconds = _MAX_RECEIPT_SECONDS
     if report.is_confirmed:
         report = replace(report, subject="any rejection, hold, revocation, or policy in the current log")
+    exit_code = ExitCode.DONE if report.is_confirmed else ExitCode.WAITING
     if context.as_json:
-        print_json({**report.to_json(), **({} if report.is_confirmed else {"code": "stop.unconfirmed"})})
+        print_json(report.to_json(exit_code))
     else:
         report.draw(context.screen, agent)
-    return ExitCode.DONE if report.is_confirmed else ExitCode.WAITING
+    return exit_code
 
 
 def _sync(context: CommandContext, end: float, seconds: float) -> None:

@@ -174,7 +174,7 @@ def _finish(context: CommandContext, params: RequestParams, request: Request, re
         result += " The upload is complete."
     targets = plain(publication_targets(context.agent, request))
     return context.finish(
-        params.release, result, {"request": request.digest, "targets": targets}, request=request
+        params.release, result, {"request": request.digest, "targets": targets}, request=request.digest
     )
 
 

@@ -25,7 +25,9 @@ from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.platforms.files import find_directory_fix
 from quorumseal.platforms.support import check_unix
+from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_warnings import RENEWAL_NOTICE
+from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys
 from quorumseal.statements.notes import require_readable
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -35,7 +37,6 @@ from signer_agent.publisher.publisher import own_targets
 from signer_agent.publisher.target_command import search_path
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_cosigner_name
-from signer_agent.signing import outdated_release_keys
 
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
@@ -159,8 +160,11 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:
-    for key in outdated_release_keys.fetch_outdated_release_keys(agent):
-        yield warning(outdated_release_keys.outdated_key_warning(key), outdated_release_keys.NEXT_STEP)
+    for key in fetch_unconfirmed_keys(agent.transport.call_add_on, agent.state):
+        yield warning(
+            f"The signing host of the release key {fingerprint(key)} has not confirmed the active policy",
+            'It may still trust removed keys. Ask the operator to run "quorumseal doctor" for the cause.',
+        )
 
 
 def _examine_publisher(agent: Agent) -> Iterator[DiagnosticResult]:

@@ -5,7 +5,5 @@ A command builds an unsigned statement, called a draft. ``statements`` checks th
 signs it, and sends it to the coordinator. It also validates the text that a signer can attach, such as the
 reason for a rejection.
 
-Two modules support policy changes. ``pending_proposals`` finds the valid proposals that are waiting for
-signatures, and ``outdated_release_keys`` checks that the holders of release keys have received the active
-policy.
+``pending_proposals`` finds the valid policy proposals that are waiting for signatures.
 """

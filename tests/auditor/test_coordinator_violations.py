@@ -374,3 +374,19 @@ def test_the_cosignature_of_a_publisher_is_accepted_and_one_from_another_log_is_
     org.change()
     org.force("note", {"cosigned": side.cosignature("pub").decode()})
     assert "belongs to a different history" in check(org).text
+
+
+def test_a_request_that_stays_open_after_a_veto_of_its_version_is_a_violation() -> None:
+    org = auditable_org()
+    vetoed, _ = org.submit_request(), org.submit_request("bob")
+    org.force("statement", rejection("carol", vetoed, org.now, ROLES).to_json(), vetoed)
+    org.force("abort", {"ending": "rejected"}, vetoed)
+    (violation,) = ask(org, "violations")
+    assert "rejected" in violation["message"]
+
+
+def test_a_request_with_unreadable_notes_that_lists_a_veto_is_not_a_violation() -> None:
+    org = auditable_org()
+    org.reject(org.submit_request(), "carol")
+    force_commit(org, force_approvals(org, org.force_request(notes=UNKNOWN)))
+    assert ask(org, "violations") == []

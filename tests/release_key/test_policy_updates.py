@@ -56,15 +56,15 @@ def test_the_signing_host_refuses_an_older_policy_and_one_without_an_administrat
     assert error_of(adopt_policy, older, tmp_path).code == "policy.too_old"
 
 
-def answering(receipt: Envelope, *, is_sending: bool = False) -> Callable[[str, bytes], bytes]:
-    return lambda *_: canonical_json(Receipts(receipts=(receipt,), is_sending=is_sending).to_json())
+def answering(receipt: Envelope) -> Callable[[str, bytes], bytes]:
+    return lambda *_: canonical_json(Receipts(receipts=(receipt,)).to_json())
 
 
 def refusing(*_: object) -> bytes:
     raise QuorumsealError("service.unknown")
 
 
-@pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "error"])
+@pytest.mark.parametrize("answer", ["older policy", "another key", "garbage", "error"])
 def test_a_hostile_coordinator_cannot_claim_that_the_signing_host_has_the_policy(answer: str) -> None:
     org = InMemoryOrg(release_keys=listing())
     older = sign_receipt(org.state.policy.digest, secret("release"))
@@ -73,10 +73,9 @@ def test_a_hostile_coordinator_cannot_claim_that_the_signing_host_has_the_policy
     calls: dict[str, Callable[[str, bytes], bytes]] = {
         "older policy": answering(older),
         "another key": answering(sign_receipt(active, secret("log"))),
-        "sends forever": answering(older, is_sending=True),
         "garbage": lambda *_: b"{}",
         "error": refusing,
     }
-    assert fetch_unconfirmed_keys(calls[answer], org.state, wait_seconds=0) == [key("release")]
+    assert fetch_unconfirmed_keys(calls[answer], org.state) == [key("release")]
     honest = answering(sign_receipt(active, secret("release")))
-    assert fetch_unconfirmed_keys(honest, org.state, wait_seconds=0) == []
+    assert fetch_unconfirmed_keys(honest, org.state) == []

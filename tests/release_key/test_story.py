@@ -60,7 +60,7 @@ def test_a_new_policy_reaches_the_signing_host_without_a_release_with_a_warning_
 
     renew_policy()
     eventually(machine_has_active_policy)
-    assert warning not in team.run("carol", "doctor").text
+    eventually(lambda: warning not in team.run("carol", "doctor").text)
 
     unreachable = directory.rename(directory.with_name("unreachable"))
     result = renew_policy()

@@ -80,6 +80,7 @@ def test_a_missing_machine_is_exit_code_5(people: CliOrg, who: str, command: str
     )
     result = people.run(who, f"{command} --json", exit_code=5).json
     assert (result["done"], result["unconfirmed"], result["code"]) == (True, ["ci"], "stop.unconfirmed")
+    assert "code" not in people.run(who, "list --json").json
 
 
 def test_the_wait_ends_as_soon_as_the_stop_is_confirmed(
@@ -112,6 +113,14 @@ def test_an_ordinary_release_waits_for_nothing_even_while_a_stop_is_unconfirmed(
         False,
         False,
     )
+
+
+@pytest.mark.policy(log=witnessed_log("carol"), release_keys=listing())
+def test_list_names_the_stop_that_is_unconfirmed_rather_than_the_newest(people: CliOrg) -> None:
+    people.org.change()
+    people.org.submit_request()
+    assert CONFIRMED in people.run("carol", VETO).text
+    assert "the signing host for widget has not received the new policy." in people.run("carol", "list").text
 
 
 def test_a_blocked_witness_is_named_with_the_reason(people: CliOrg) -> None:
@@ -157,7 +166,7 @@ def test_submit_reports_the_result_of_an_air_gapped_veto(people: CliOrg, is_too_
         people.org.approve(request, "alice dan")
         text = people.run("alice", "submit veto.transfer", exit_code=3).text
         assert "Too late: widget 1.0 is already approved." in text
-        assert "Do NOT rely on carol's rejection of widget 1.0." in text
+        assert "Do NOT rely on a rejection that failed." in text
         assert text.endswith("quorumseal hold widget@1.0 --reason TEXT")
         return
     text = people.run("alice", "submit veto.transfer", exit_code=5).text

@@ -196,7 +196,7 @@ def test_a_policy_that_is_withheld_from_the_signing_host_is_an_error(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     def serve_receipt_for(policy: str) -> None:
-        receipts = Receipts(receipts=(sign_receipt(policy, secret("release")),), is_sending=False)
+        receipts = Receipts(receipts=(sign_receipt(policy, secret("release")),))
         monkeypatch.setattr(people.link, "call_add_on", lambda *_: canonical_json(receipts.to_json()))
 
     serve_receipt_for(people.org.state.policy.digest)

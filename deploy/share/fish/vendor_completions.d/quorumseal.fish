@@ -256,7 +256,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using show' -l out -xka "(__fish_co
 complete -c quorumseal -n '_shtab_quorumseal_using show' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a wait -d 'Wait for the result of a request'
 complete -c quorumseal -n '_shtab_quorumseal_using wait' -s h -l help -d 'show this help message and exit'
-complete -c quorumseal -n '_shtab_quorumseal_using wait' -l confirmed -d 'wait until everything that stops a release is confirmed'
+complete -c quorumseal -n '_shtab_quorumseal_using wait' -l confirmed -d 'wait until every stop is confirmed'
 complete -c quorumseal -n '_shtab_quorumseal_using wait' -l timeout -x -d 'stop waiting after S seconds'
 complete -c quorumseal -n '_shtab_quorumseal_using wait' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '_shtab_quorumseal_using wait' -l from -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: read this log export'
