@@ -56,7 +56,7 @@ def test_each_benchmark_script_runs_to_completion(name: str) -> None:
 def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) -> None:
     shape = "--years 1.01 --per-day 0.02 --people 12 --keep-years 0.5"
     sizes = output_of(f"benchmarks.ten_years {tmp_path} {shape}")
-    assert re.search(r"(?m)^  logs +2 ", sizes)
+    assert re.search(r"(?m)^  logs +2$", sizes)
     generated = {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")}
 
     costs = output_of(f"benchmarks.ten_years_commands {tmp_path} --rounds 1")

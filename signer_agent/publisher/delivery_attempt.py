@@ -60,7 +60,6 @@ class DeliveryAttempt:
     def __init__(self, agent: Agent, delivery: Delivery, screen: Screen) -> None:
         self._agent, self._target, self._screen = agent, delivery.target, screen
         self._commands = agent.settings.publish[self._target.name]
-        agent.refresh()  # A newly opened agent sees no entries until it has loaded its replica.
         self._ceremony = load_ceremony(agent.history, delivery.request)
         self._request = self._ceremony.request
         self._work = agent.home.directory / "publish" / self._target.name / "work"

@@ -226,9 +226,6 @@ class MonitorHarness:
         patch.setattr("signer_agent.monitor.check.datetime", SimpleNamespace(now=lambda _: self.org.now))
         patch.setattr("signer_agent.monitor.command.open_agent_context", lambda _: nullcontext(self))
 
-    def read_all_logs(self) -> None:
-        pass
-
     def stored_log(self) -> tuple[LogState, LogHistory]:
         return self.org.state, self.org.store
 

@@ -31,6 +31,5 @@ def monitor_of(org: InMemoryOrg, directory: Path, *urls: str) -> Callable[[], Re
     context = SimpleNamespace(
         stored_log=lambda: (org.state, org.store),
         sync_if_possible=lambda **_: None,
-        read_all_logs=lambda: None,
     )
     return lambda: monitor.check(cast("AgentContext", context))

@@ -53,9 +53,6 @@ class Host:
     def settings_file(self) -> Path:
         return self.directory / "agent.toml"
 
-    def read_all_logs(self) -> None:
-        pass
-
     def stored_log(self) -> tuple[LogState, LogHistory]:
         return self.org.state, self.org.store
 
