@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import Browser
 
 from tests.coordinator.dashboard.phone.harness import CHANGED, SCRIPT, PhoneBrowser, PhoneRelay
-from tests.coordinator.dashboard.phone.test_warned_release import found, mail_to
+from tests.coordinator.dashboard.phone.phone_team import found, mail_to
 from tests.coordinator.notifications.harness import mail_receiver
 from tests.harness.documents import approval, need, rule, signer
 from tests.harness.grpc_org import GrpcOrg, error_of, now
