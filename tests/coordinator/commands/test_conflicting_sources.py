@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Callable
 from contextlib import closing
 from datetime import UTC, datetime
+from functools import partial
 from hashlib import sha256
 
 import pytest
@@ -15,15 +16,20 @@ from coordinator.membership.store import load_membership
 from coordinator.storage.restore_detection import ANSWERED, EXCUSED
 from coordinator.storage.storage import Storage
 from quorumseal.frozen import replace
+from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.witness_checks import PolicyEntryBody
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.replay import index_keys
-from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_state import LogState, outcomes_of
 from quorumseal.rpc.transfer_files import write_transfer_file
+from quorumseal.rules.proposals import build_signed_policy
 from quorumseal.statements.policy_settings import blocks_of, discarded_of
 from tests.harness.agents import branch_of
-from tests.harness.documents import DAY
-from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
-from tests.harness.keys import key
+from tests.harness.documents import DAY, signer
+from tests.harness.in_memory_org import ROOT, InMemoryOrg, first_proposal, witnessed_log
+from tests.harness.keys import key, secret
 from tests.harness.operator_cli import (
     DIRECTORY,
     org_of_yesterday,
@@ -121,6 +127,27 @@ def test_an_invented_organization_does_not_win_and_adds_nothing_when_it_is_disca
     run_operator_command(f"{command} --discard mallory")
     assert stored_state().checkpoint == real.state.checkpoint
     assert not blocks_of(proposed_policy()) | discarded_of(proposed_policy())
+
+
+def test_an_invented_organization_that_claims_the_real_policies_and_outcomes_does_not_win() -> None:
+    org = org_of_yesterday()
+    root = replace(ROOT, signers=tuple(signer(f"{name}/forged", "root") for name in ("alice", "bob")))
+    claims = {"history": org.state.policy.lineage, "seen": org.state.witness_state.head}
+    log = witnessed_log(by="mallory")
+    proposal = first_proposal(root, "alice/forged bob/forged", at=org.now, log=log, **claims)
+    inherited = outcomes_of(org.state, org.store)
+    body = PolicyEntryBody(signed=build_signed_policy(proposal, None), inherited=inherited).to_json()
+    entry = partial(Entry, at=org.now, policy=proposal.policy.digest)
+    entries = (entry(type=EntryType.POLICY, body=body).data, *[entry(type=EntryType.NOTE, body={}).data] * 20)
+    tree, _ = Frontier().extend(map(leaf_hash, entries))
+    checkpoint = sign_checkpoint(Checkpoint(log.origin, tree.size, tree.root()), secret("mallory"))
+    write_transfer_file("mallory", [replace(org.page(), entries=entries, checkpoint=checkpoint)])
+
+    refused = run_operator_command(
+        f"coordinator restore {export(org, 'alice')} mallory {NEW_LOG}", exit_code=None
+    )
+
+    assert (refused.exit, DIRECTORY.exists()) == (3, False)
 
 
 def test_the_end_of_a_finished_log_is_not_dropped() -> None:
