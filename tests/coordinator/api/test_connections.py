@@ -27,6 +27,7 @@ from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
 pytestmark = pytest.mark.slow
 
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4" + bytes(5)
+SETTINGS_ACK = b"\0\0\0\4\1" + bytes(4)
 UNKNOWN_FRAME = b"\x00\x3f\xf7\x55" + bytes(5 + 0x3FF7)
 """An HTTP/2 frame of 16 KiB, which a server must read and ignore."""
 CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -40,6 +41,8 @@ def connect_as_stranger(address: str, source: str = "127.0.0.1") -> ssl.SSLSocke
     connection = CONTEXT.wrap_socket(plain)
     with suppress(OSError):
         connection.sendall(HTTP2_PREFACE)
+        connection.recv(4096)
+        connection.sendall(SETTINGS_ACK)  # Otherwise, gRPC would soon close the connection itself.
     return connection
 
 
@@ -87,10 +90,11 @@ def test_a_stranger_with_many_connections_cannot_exhaust_the_coordinators_memory
     assert int(peak_kib) < 160 << 10, "an idle coordinator has about 100 MiB"
 
 
-def test_strangers_keep_only_512_connections(grpc_org: GrpcOrg) -> None:
-    connections = [grpc_org.enter_context(connect_as_stranger(grpc_org.address)) for _ in range(550)]
-    eventually(lambda: sum(map(is_open, connections)) == 512)
-    assert grpc_org.link("dan").read_log(None, 0).entries
+def test_strangers_keep_only_512_connections(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), idle_seconds=3600) as org:
+        connections = [org.enter_context(connect_as_stranger(org.address)) for _ in range(550)]
+        eventually(lambda: sum(map(is_open, connections)) == 512)
+        assert org.link("dan").read_log(None, 0).entries
 
 
 def test_the_network_with_the_most_connections_loses_its_oldest(tmp_path: Path) -> None:
