@@ -111,7 +111,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
         "Thieves can block any key, so ask {name} whether it is safe. Then pass its fingerprint to either "
         '--unblock or --revoke-key of "policy edit". To list the blocked keys, run:', "policy show --keys"),
     "unblock_needs_fingerprint": ("Cannot unblock {name:quoted} by name, because one of their own keys "
-        "was used to report a theft", "Ask them which keys they still have, and unblock only those keys by "
+        "may have reported a theft", "Ask them which keys they still have, and unblock only those keys by "
         "fingerprint. To list the fingerprints, run:", "policy show --keys"),
     "several_enrollments": ("More than one set of keys has been enrolled as {name}: {keys:enrollments}",
         'Ask {name} which fingerprints "join" displayed, and add --key with one that only their set has.'),

@@ -317,3 +317,17 @@ def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() 
     with pytest.raises(PolicyError) as refused:
         draft_edit(org)
     assert "policy edit --unblock NAME" in explain_policy_error(refused.value).next_step
+
+
+def test_a_block_whose_votes_were_discarded_needs_the_time_of_the_theft_or_a_fingerprint() -> None:
+    org = org_from_file()
+    org.release("1.0")
+    head, stolen = org.state.witness_state.head, key_ids("carol carol/witness")
+    org.wait(DAY)
+    recovery = draft_log_change(
+        org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now, also_blocked=stolen
+    )
+    org.adopt(with_signatures(org, recovery))
+    assert "does not show when the keys of carol were blocked" in error_of(lambda: draft_edit(org))
+    assert good_until(org, since=org.now - HOUR) == dict.fromkeys(stolen, head)
+    assert "Cannot unblock" in error_of(lambda: draft_edit(org, unblock=frozenset({"carol"})))
