@@ -128,7 +128,9 @@ def find_difference(item: Item, tarball: bytes) -> str:
     except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
         return "its package.json cannot be read"
     served = json.loads(item.metadata)
-    fields = ", ".join(
-        name for name in forms[0] if all(fingerprint_of(own[name]) != served[name] for own in forms)
-    )
+    differing = [{name for name in form if fingerprint_of(form[name]) != served[name]} for form in forms]
+    # The dependency tables must all match one form. A mixture could, for example, drop both spellings of the
+    # bundled dependencies, so that installers would fetch those packages from the registry.
+    tables = min(({name for name in names if "ependencies" in name} for names in differing), key=len)
+    fields = ", ".join(name for name in forms[0] if name in tables or all(name in own for own in differing))
     return f"the registry's metadata differs from the tarball in: {fields}" if fields else ""

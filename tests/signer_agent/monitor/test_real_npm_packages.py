@@ -9,6 +9,7 @@ from urllib.request import Request, urlopen
 
 import pytest
 
+from quorumseal.interop.npm_metadata import integrity_of
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import Target
 from signer_agent.monitor.findings import Status
@@ -17,6 +18,7 @@ from signer_agent.monitor.npm import find_difference, read_packument
 from signer_agent.monitor.readers import registry_url
 from tests.harness.documents import subject
 from tests.harness.web import page, serving
+from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.monitor.in_memory_monitor import monitor_of, org_with_targets
 from tests.signer_agent.publisher.harness import build_tarball, require, run_program, running_verdaccio
 
@@ -91,3 +93,14 @@ def test_what_npm_publish_rewrites_is_accepted_but_similar_changes_are_not(tmp_p
     assert difference("dependencies", d="mallory/d").endswith("in: dependencies")
     assert difference("dependencies", e="*").endswith("in: dependencies")
     assert difference("scripts", postinstall="./node_modules/.bin/../build all").endswith("in: scripts")
+
+
+@pytest.mark.parametrize("spelling", ["bundledDependencies", "bundleDependencies", None])
+def test_metadata_that_drops_the_bundled_dependencies_differs(spelling: str | None) -> None:
+    manifest = {"name": "widget", "version": "1.0.0", "dependencies": {"inner": "^1.0.0"}}
+    tarball = tgz(entry("package/package.json", json.dumps({**manifest, "bundledDependencies": ["inner"]})))
+    dist = {"tarball": "https://npm.acme.example/widget/-/widget.tgz", "integrity": integrity_of(tarball)}
+    served = {**manifest, "dist": dist, **({spelling: ["inner"]} if spelling else {})}
+    document = json.dumps({"name": "widget", "versions": {"1.0.0": served}}).encode()
+    difference = find_difference(next(read_packument(document, "https://npm.acme.example/")), tarball)
+    assert difference.endswith("in: bundledDependencies") if spelling is None else not difference
