@@ -2,11 +2,11 @@
 """Drafts the two changes that an operator can propose to the administrators: a new log key or a new log."""
 
 import os
-from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
 from coordinator.log.head import load_head
+from coordinator.log.recovery import read_marks
 from coordinator.membership.operator_changes import put_drafted
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage
@@ -16,7 +16,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import add_second_key, create_key_file
 from quorumseal.policy.bootstrap import draft_log_change
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.replay.discards import Loss
+from quorumseal.rules.proposals import Proposal
 
 
 def make_log_key(settings: CoordinatorSettings) -> str:
@@ -48,17 +48,16 @@ def _give_to_service(settings: CoordinatorSettings, name: str) -> str:
     return name
 
 
-def propose_log(storage: Storage, key: Key, *, origin: str, losses: Sequence[Loss] = ()) -> None:
-    """Store an unsigned proposal to use ``key`` as the log key.
+def propose_log(storage: Storage, key: Key, *, origin: str) -> Proposal:
+    """Store and return an unsigned proposal to use ``key`` as the log key.
 
-    A changed ``origin`` starts a new log, whose policy keeps the blocks and lists the versions in ``losses``.
+    A changed ``origin`` starts a new log, whose policy has the blocks and versions of discarded histories.
     """
-    blocked = frozenset(key_id for loss in losses for key_id in loss.keys)
-    discarded = frozenset(loss.release for loss in losses if loss.release)
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:
             raise QuorumsealError("coordinator.not_set_up")
+        discarded, blocked = read_marks(transaction, head)
         proposal = draft_log_change(
             head.state,
             transaction,
@@ -69,3 +68,4 @@ def propose_log(storage: Storage, key: Key, *, origin: str, losses: Sequence[Los
             discarded=discarded,
         )
         put_drafted(transaction, proposal, at=at)
+    return proposal

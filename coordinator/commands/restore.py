@@ -25,7 +25,7 @@ from coordinator.membership.operator_changes import withdraw_drafted
 from coordinator.publishing.documents import STATUS_NAME
 from coordinator.server.database_checks import other_log_key
 from coordinator.server.monitoring_server import fetch_health
-from coordinator.server.settings import CoordinatorSettings
+from coordinator.server.settings import CoordinatorSettings, read_settings
 from coordinator.storage.errors import RESTORE
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -74,7 +74,10 @@ def restore(
     if any(map(is_backup, files)):
         check_stopped(settings)  # Fail before the replay, which can take minutes.
     rebuild = partial(rebuild_database, check_head=check_own, check_stopped=partial(check_stopped, settings))
-    return rebuild(settings.database, settings.organization, files, discarded, at=datetime.now(UTC))
+    configured = read_settings(settings.directory).database
+    former = None if configured == settings.database else configured
+    at = datetime.now(UTC)
+    return rebuild(settings.database, settings.organization, files, discarded, former_database=former, at=at)
 
 
 def continue_without(storage: Storage, names: Sequence[str]) -> None:

@@ -49,14 +49,16 @@ from coordinator.storage.storage import Storage
 from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.messages.discards import loss_texts
 from quorumseal.messages.formatting import all_of, root_text
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.record.severity import Severity
+from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.addresses import is_loopback
-from quorumseal.statements.policy_settings import agent_keys_of
+from quorumseal.statements.policy_settings import agent_keys_of, blocks_of, discarded_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
@@ -245,8 +247,7 @@ def _begin_in_place(settings: CoordinatorSettings, files: Sequence[Path], option
     existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
     change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
     settings = read_settings(settings.directory)
-    _propose_new_log(settings, restored)
-    _report_new_log(settings, restored, files, as_json=options.json)
+    _report_new_log(settings, restored, _propose_new_log(settings), files, as_json=options.json)
 
 
 def _begin_in_new_directory(
@@ -266,8 +267,8 @@ def _begin_in_new_directory(
         except UserFacingError as error:
             error.lead = "No new log was proposed"
             raise
-        _propose_new_log(settings, restored)
-    _report_new_log(settings, restored, files, as_json=options.json)
+        policy = _propose_new_log(settings)
+    _report_new_log(settings, restored, policy, files, as_json=options.json)
 
 
 def _require_state(restored: RestoreResult) -> LogState:
@@ -277,10 +278,10 @@ def _require_state(restored: RestoreResult) -> LogState:
     return restored.head.state
 
 
-def _propose_new_log(settings: CoordinatorSettings, restored: RestoreResult) -> None:
+def _propose_new_log(settings: CoordinatorSettings) -> Policy:
     key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
     with closing(Storage(settings.database, settings.organization)) as storage:
-        propose_log(storage, key, origin=origin_of(settings.organization, key), losses=restored.losses)
+        return propose_log(storage, key, origin=origin_of(settings.organization, key)).policy
 
 
 @contextmanager
@@ -358,14 +359,18 @@ def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
 
 
 def _report_new_log(
-    settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path], *, as_json: bool
+    settings: CoordinatorSettings,
+    restored: RestoreResult,
+    policy: Policy,
+    files: Sequence[Path],
+    *,
+    as_json: bool,
 ) -> None:
     state, key = _require_state(restored), fingerprint(settings.public_log_keys()[-1])
     lines = make_address_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(invitation) for name, invitation in lines.items()}
-        discarded = sorted({loss.release for loss in restored.losses if loss.release})
-        proposed = {"proposed": key, "invitations": invitations, "discarded": discarded}
+        proposed = {"proposed": key, "invitations": invitations, "discarded": sorted(discarded_of(policy))}
         print_json({**_restored_json(settings, restored, files), **proposed})
         return
     screen = Screen(sys.stdout)
@@ -379,7 +384,10 @@ def _report_new_log(
     screen.add("Requests that were open must be submitted again in the new log.")
     if lost := dict.fromkeys(loss_texts([loss for loss in restored.losses if not loss.keys])):
         screen.say(Severity.WARNING, f"It also discards: {'; '.join(lost)}.")
-    if owners := sorted({loss.signer for loss in restored.losses if loss.keys}):
+    if versions := sorted(discarded_of(policy)):
+        screen.say(Severity.FACT, f"It marks these versions as having lost a decision: {all_of(versions)}.")
+    names, carried = (signer.name for signer in policy.signers), blocks_of(policy) - state.blocked
+    if owners := [name for name in names if carried & keys_of(name, policy, state.root)]:
         screen.say(Severity.FACT, f"It keeps the discarded history's key blocks, for {all_of(owners)}.")
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
@@ -399,8 +407,9 @@ def _entries_text(restored: RestoreResult) -> str:
 
 
 def _former_text(restored: RestoreResult) -> tuple[str, ...]:
-    damage = ", which was too damaged to be compared," if restored.is_former_damaged else ""
-    return (f"The previous database{damage} was moved to {restored.former}.",) if restored.former else ()
+    damage = ("The previous database was too damaged to be compared.",)
+    moved = (f"The previous database was moved to {restored.former}.",) if restored.former else ()
+    return (*(damage if restored.is_former_damaged else ()), *moved)
 
 
 def _restored_json(

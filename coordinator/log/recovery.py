@@ -10,10 +10,13 @@ with the same rules that agents use. An edited snapshot or index in a backup the
    only a person may discard anything (see ``quorumseal.replay.discards``).
 3. If the current database is a prefix of that history, the missing entries are appended, which works while a
    coordinator runs. Otherwise, or if there is a backup, the database is moved aside and replaced.
+
+The versions and key blocks of a discarded history are stored in the restored database until a new log starts.
+Otherwise, an operator who repeats the command, for example with one more export, would drop them unnoticed.
 """
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import datetime
 from functools import partial
@@ -24,20 +27,27 @@ from typing import Final
 from coordinator.log.backup import is_backup, open_backup, replace_database, temporary_directory
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import import_log, read_database, read_entries
+from coordinator.membership.store import StoredProposal
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
+from coordinator.storage.transaction import Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.messages.discards import loss_texts
 from quorumseal.replay.discards import History, Loss, find_losses
+from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.rpc.transfer_files import Item, read_transfer_file
 from quorumseal.rpc.transport import LogPage
 from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.policy_settings import check_release_name
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 
 DATABASE: Final = Path("database")
 """The name by which messages and ``--discard`` refer to the current database."""
+_NEW_DATABASE: Final = Path("new-database")
+_DISCARDED: Final = "discarded"
+"""The key-value kind of the marks. Each name is a version or a key ID, and each value is a log's origin."""
 _DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.unusable")
 
 
@@ -77,6 +87,7 @@ def rebuild_database(
     discarded: Sequence[Path] = (),
     *,
     at: datetime,
+    former_database: str | None = None,
     check_head: Callable[[LogHead], None] = lambda _: None,
     check_stopped: Callable[[], None] = lambda: None,
 ) -> RestoreResult:
@@ -88,6 +99,7 @@ def rebuild_database(
         files: The log exports and backups.
         discarded: The sources that the operator has decided to give up, which may include ``DATABASE``.
         at: The current time.
+        former_database: The database that was in use until now, if it differs. It is a source too.
         check_head: Raises an error if the chosen history must not be restored.
         check_stopped: Raises an error if the database must not be replaced.
 
@@ -96,44 +108,76 @@ def rebuild_database(
     """
     with temporary_directory(database) as directory:
         with ExitStack() as stack:
-            replayer = _Replayer(stack, directory, database, organization, at)
-            kept = replayer.replay([name for name in (DATABASE, *files) if name not in discarded])
+            own = _NEW_DATABASE if former_database else DATABASE
+            databases = {DATABASE: former_database or database, own: database}
+            replayer = _Replayer(stack, directory, databases, organization, at)
+            kept = replayer.replay([name for name in (*databases, *files) if name not in discarded])
             winner = _choose(kept)
             # An invented organization of the same name must not get to block keys or to mark versions.
             first, others = _first_policy(winner), replayer.replay(discarded)
-            related = (other for other in others if first and _first_policy(other) == first)
+            related = [other for other in others if first and _first_policy(other) == first]
             losses = tuple(loss for other in related for loss in _find_losses(other, winner))
             sources = [*{source.name: source for branch in kept for source in branch.sources}.values()]
-            current = next((source.storage for source in winner.sources if source.name == DATABASE), None)
+            current = next((source.storage for source in winner.sources if source.name == own), None)
             target = winner.storage if current is None or any(map(is_backup, files)) else current
             if head := _find_head(winner.storage):
                 check_head(head)
                 items = (item for source in sources if source.storage is not target for item in source.read())
                 attachments = (item for item in items if isinstance(item, Attachment))
                 head = import_log(target, chain(read_database(winner.storage), attachments), at=at)
+                _store_marks(target, head, losses, (*kept, *related))
             elif discarded:
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
                 )
+            is_damaged = replayer.is_damaged and former_database is not None
             if target is current:
-                return RestoreResult(head=head, losses=losses)
+                return RestoreResult(head=head, losses=losses, is_former_damaged=is_damaged)
             check_stopped()
             # The newest source comes last, so that an old backup cannot bring back a withdrawn invitation.
             for source in sorted(sources, key=lambda source: (source.size, source.name == DATABASE)):
+                # A backup's editor could plant a proposal for a new log, which administrators might sign.
+                omitted = (_DISCARDED, *([] if source.name in databases else [StoredProposal.KIND]))
                 if source.storage is not None:
-                    copy_key_values(source.storage.engines, target.engines)
+                    copy_key_values(source.storage.engines, target.engines, omitted)
         former = replace_database(database, Path(str(target.engines.file)))
-    return RestoreResult(head=head, former=former, is_former_damaged=replayer.is_damaged, losses=losses)
+    is_damaged |= replayer.is_damaged and former is not None
+    return RestoreResult(head=head, former=former, is_former_damaged=is_damaged, losses=losses)
+
+
+def read_marks(transaction: Transaction, head: LogHead) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the versions and the IDs of the blocked keys that were discarded from the current log."""
+    origin = head.state.policy.log.origin.encode()
+    marks = {name for name, log in transaction.kv_items(_DISCARDED).items() if log == origin}
+    keys = listed_keys(head.state.policy, head.state.root)
+    return frozenset(check_release_name(name) for name in marks if "@" in name), keys & marks
+
+
+def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], branches: Iterable[_Branch]) -> None:
+    """Store the versions and keys in ``losses``, and those that the sources have from an earlier attempt."""
+    marks = {name for loss in losses for name in (loss.release, *loss.keys) if name}
+    for branch in branches:
+        for storage in filter(None, (source.storage for source in branch.sources)):
+            with storage.reading() as reader:
+                marks.update(*read_marks(reader, _find_head(branch.storage) or head))
+    with target.writing() as writer:
+        for name in marks:
+            writer.kv_put(_DISCARDED, name, head.state.policy.log.origin.encode())
 
 
 class _Replayer:
     """Opens sources, and replays them into temporary databases that stay open until ``stack`` closes."""
 
     def __init__(
-        self, stack: ExitStack, directory: Path, database: str, organization: str, at: datetime
+        self,
+        stack: ExitStack,
+        directory: Path,
+        databases: Mapping[Path, str],
+        organization: str,
+        at: datetime,
     ) -> None:
         self._stack, self._directory, self._at = stack, directory, at
-        self._database, self._organization = database, organization
+        self._databases, self._organization = databases, organization
         self.is_damaged = False
         """Whether the current database was ignored, because it is missing or cannot be replayed."""
 
@@ -152,8 +196,8 @@ class _Replayer:
 
     def _open(self, name: Path) -> _Source:
         storage, read = None, partial(read_transfer_file, str(name))
-        if name == DATABASE:
-            storage = self._stack.enter_context(closing(Storage(self._database, self._organization)))
+        if name in self._databases:
+            storage = self._stack.enter_context(closing(Storage(self._databases[name], self._organization)))
             _find_head(storage)  # Entries cannot be appended to a database whose head is damaged.
         elif is_backup(name):
             storage = self._stack.enter_context(
@@ -183,8 +227,8 @@ class _Replayer:
                 code = "clock.behind" if error.code == "log.time" else "backup.unusable"
                 next_step = "Check this computer's clock. If it is correct, give that file to your auditor."
                 error = UserFacingError(code, f"its log is invalid ({error.code_and_cause})", next_step)
-            if name == DATABASE and error.code in _DAMAGE:
-                self.is_damaged = True
+            if name in self._databases and error.code in _DAMAGE:
+                self.is_damaged |= name == DATABASE
                 return
             error.lead = f"Nothing was changed, because {shell_quote(str(name))} cannot be restored"
             raise error from None

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Copies a whole database to another SQLite or PostgreSQL database, and verifies the copy by reading it."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from hashlib import sha256
 from itertools import count
 from typing import Any, Final
@@ -44,11 +44,12 @@ def copy_database(source_engines: Engines, target_engines: Engines) -> str | Non
     return old_schema
 
 
-def copy_key_values(source_engines: Engines, target_engines: Engines) -> None:
-    """Copy the key-value items into an SQLite database, replacing any that have the same name."""
+def copy_key_values(source_engines: Engines, target_engines: Engines, omitted: Collection[str]) -> None:
+    """Copy the key-value items of all other kinds into an SQLite database, replacing any of the same name."""
     with source_engines.reading() as source, target_engines.writing() as target:
         for rows in read_rows(source, papers):
-            target.execute(insert(papers).prefix_with("OR REPLACE"), [row._asdict() for row in rows])
+            if wanted := [row._asdict() for row in rows if row.kind not in omitted]:
+                target.execute(insert(papers).prefix_with("OR REPLACE"), wanted)
 
 
 def _move_tables_aside(connection: Connection) -> str | None:

@@ -24,6 +24,8 @@ def _loss_text(loss: Loss) -> str:
         return "a policy"
     if loss.kind == "block":
         return f"the block of {loss.signer}'s keys"
+    if loss.kind == "warning":
+        return f"an earlier recovery's warning about {release}"
     if loss.kind == "rejection":
         return f"{loss.signer}'s rejection of {release}{mark}"
     if loss.action in _OUTCOMES:

@@ -86,6 +86,7 @@ def draft_log_change(
     """
     policy, settings = state.policy, require_readable(state.settings)
     is_new_log = origin != policy.log.origin
+    discarded = discarded if is_new_log else frozenset()
     blocks, seal = (state.blocked | also_blocked or None, state.seal) if is_new_log else (None, None)
     drafted = replace(
         policy,

@@ -27,8 +27,10 @@ from quorumseal.replay.ceremony_state import approved_request, load_ceremony, re
 from quorumseal.replay.key_blocks import keys_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
+from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.seals import is_effective
 from quorumseal.replay.statement_checks import read_statement
+from quorumseal.statements.policy_settings import discarded_of
 
 
 class History(Frozen, kw_only=False):
@@ -43,9 +45,9 @@ class History(Frozen, kw_only=False):
 class Loss(Frozen):
     """One thing that only a discarded history has."""
 
-    kind: Literal["policy", "block", "rejection", "outcome", "other"]
+    kind: Literal["policy", "block", "rejection", "outcome", "warning", "other"]
     release: str = ""
-    """For a rejection or an outcome, the affected version as ``PRODUCT@VERSION``."""
+    """``PRODUCT@VERSION``, for a rejection, an outcome, or an earlier recovery's warning."""
     action: Action | None = None
     """For an outcome, what was approved."""
     signer: str = ""
@@ -61,7 +63,7 @@ def find_losses(discarded: History, kept: History) -> list[Loss]:
     """Return what only ``discarded`` has. The result is empty only if ``kept`` has every effective entry."""
     shared = (prefix for prefix, _ in _effective_entries(kept))
     own = dropwhile(lambda pair: pair[0] == next(shared, None), _effective_entries(discarded))
-    losses = [_describe(stored, discarded, kept.store) for _, stored in own]
+    losses = [loss for _, stored in own for loss in _describe(stored, discarded)]
     old, new = discarded.state, kept.state
     stopped = old.blocked.union(key.id for key in old.policy.revoked_keys) - new.blocked
     names = sorted({signer.name for signer in (*new.policy.signers, *new.root.signers)}) if losses else []
@@ -78,25 +80,30 @@ def _effective_entries(history: History) -> Iterator[tuple[bytes, StoredEntry]]:
             yield prefix, stored
 
 
-def _describe(stored: StoredEntry, discarded: History, kept: LogHistory) -> Loss:
-    """Describe an entry from after the split. It is of the kind ``other`` if ``kept`` has its content too."""
-    entry, loss = stored.entry, Loss(kind="other")
-    if entry.type is EntryType.POLICY and not kept.find(index_keys.policy(entry.policy)):
-        return Loss(kind="policy")
-    if entry.type is EntryType.STATEMENT:
-        statement = read_statement((envelope := read_body(entry, Envelope)).payload)
-        if isinstance(statement, Rejection) and not kept.find(index_keys.statement(statement.digest)):
-            loss = Loss(kind="rejection", signer=statement.signer, rejection=envelope)
-    elif entry.type is EntryType.COMMIT:
-        same_request = kept.find(index_keys.ceremony(entry.ceremony or ""))
-        if all(other.data != stored.data for other in same_request):
-            loss = Loss(kind="outcome", action=approved_request(discarded.store, stored).action)
-    if loss.kind == "other":
-        return loss
-    ceremony = load_ceremony(discarded.store, entry.ceremony or "")
+def _describe(stored: StoredEntry, discarded: History) -> Iterator[Loss]:
+    """Describe an entry from after the split.
+
+    A decision is lost even if the kept history repeats it, because it may come too late there.
+    """
+    entry, store = stored.entry, discarded.store
+    if entry.type is EntryType.POLICY:
+        yield Loss(kind="policy")
+        for release in sorted(discarded_of(LoggedPolicy.of(stored).policy)):
+            yield Loss(kind="warning", release=release)
+        return
+    if entry.type is EntryType.COMMIT:
+        loss = Loss(kind="outcome", action=approved_request(store, stored).action)
+    elif entry.type is EntryType.STATEMENT and isinstance(
+        statement := read_statement((envelope := read_body(entry, Envelope)).payload), Rejection
+    ):
+        loss = Loss(kind="rejection", signer=statement.signer, rejection=envelope)
+    else:
+        yield Loss(kind="other")
+        return
+    ceremony = load_ceremony(store, entry.ceremony or "")
     is_release = loss.action is not None and loss.action.releases
     is_confirmed = ceremony.is_witnessed if is_release else discarded.state.is_confirmed(stored)
-    return replace(loss, release=release_name(ceremony.request), is_confirmed=is_confirmed)
+    yield replace(loss, release=release_name(ceremony.request), is_confirmed=is_confirmed)
 
 
 def is_discarded(history: LogHistory, product: str, version: str) -> bool:

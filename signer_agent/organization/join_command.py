@@ -88,8 +88,8 @@ def run(options: Options) -> int:
     with open_agent(options, waits_seconds=0 if options.no_wait else inf) as agent:
         if chosen and chosen.made:
             agent.cache_unlocked_key(chosen.source, chosen.made)
-        if not is_first_time:
-            follow_recovery(agent, screen, yes=options.yes)
+        if not is_first_time and follow_recovery(agent, screen, code=options.code, yes=options.yes):
+            options.code = None  # The code was that of the restored log, and not that of the proposal.
         is_recovering = invitation is not None or agent.replica.is_closed
         if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
             enroll(agent, invitation)

@@ -57,6 +57,7 @@ from quorumseal.terminal.untrusted_text import visible
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.screens import draw_code, draw_policy
+from signer_agent.replica.replica import Replica
 from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
@@ -214,7 +215,7 @@ class JoinConfirmation:
             screen.line('If the number before the colon differs, pass their code to "join --code".')
         else:
             current = load_policy(self._agent.history, state.policy.digest)
-            check_code_of_log(self._code, self._agent, covering=current.position)
+            check_code_of_log(self._code, self._agent.replica, covering=current.position)
         self._confirm(format_log_verification_code(state), signs=False)
 
     def _confirm(self, own_code: str, *, signs: bool) -> None:
@@ -243,16 +244,16 @@ def check_code_of_policy(code: str, policy: Policy) -> None:
         raise _mismatch("policy", "Ask a colleague for the complete code that is shown on their screen.")
 
 
-def check_code_of_log(code: str, agent: Agent, *, covering: int) -> None:
-    """Raise ``join.code`` unless the code matches the agent's replica of the log.
+def check_code_of_log(code: str, replica: Replica, *, covering: int) -> None:
+    """Raise ``join.code`` unless the code matches a replica of the log.
 
     The code may be for an earlier size of the log, but it must cover the entry at position ``covering``.
     """
     if found := _CODE_OF_LOG.fullmatch(without_separators(code)):
         size = int(found[1])
-        for log in agent.replica.logs():
+        for log in replica.logs():
             is_within = max(covering - log.first, 0) < size <= log.size
-            if is_within and "".join(digit_groups(agent.replica.tree_at(log, size).root())) == found[2]:
+            if is_within and "".join(digit_groups(replica.tree_at(log, size).root())) == found[2]:
                 return
     next_step = (
         'Ask a colleague for the complete code that "quorumseal policy show" prints now. If that code does'
@@ -264,7 +265,7 @@ def check_code_of_log(code: str, agent: Agent, *, covering: int) -> None:
 def check_any_code(code: str, agent: Agent) -> None:
     """Accept the code of any policy or log state, for an agent that repeats an earlier ``join`` command."""
     if not _matches_any(code, (logged.policy for logged in all_policies(agent.history))):
-        check_code_of_log(code, agent, covering=0)
+        check_code_of_log(code, agent.replica, covering=0)
 
 
 def _matches_any(code: str, policies: Iterable[Policy]) -> bool:

@@ -8,7 +8,8 @@ coordinator could stage a recovery to get rid of a veto, or to make a witness co
 2. Its owner sees everything that is lost, and must type "yes".
 3. Until the new log starts, the agent signs only a proposal for a new log. The coordinator can draft such a
    proposal by itself, and so gains nothing from the move without the administrators.
-4. The agent never discards a policy. Otherwise, a retired root could start a new log from its last policy.
+4. To discard a policy, the owner must also give a colleague's verification code, as when joining for the
+   first time. Otherwise, a retired root could start a new log from its last policy.
 """
 
 from contextlib import closing, suppress
@@ -24,6 +25,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.discards import History, Loss, find_losses
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.replay.seals import has_seal
 from quorumseal.rpc.transfer_files import write_transfer_file
 from quorumseal.rules.proposals import check_valid_successor
@@ -34,35 +36,38 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
+from signer_agent.organization.join_confirmation import check_code_of_log
 from signer_agent.replica.database import ReplicaDatabase
 from signer_agent.replica.replica import Replica
-from signer_agent.replica.sync import PinnedOrganization, check_contains, read_cosigned, read_log
+from signer_agent.replica.sync import PinnedOrganization, has_checkpoint, read_cosigned, read_log
 
 _MISMATCHES: Final = ("log.seal", "log.fork", "log.behind", "log.broken")
 
 
-def follow_recovery(agent: Agent, screen: Screen, *, yes: bool) -> None:
+def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool) -> bool:
     """Move the agent to the coordinator's history, if a recovery has replaced the history in its replica.
 
     In any other case, this does nothing, and the caller's next synchronization reports what is wrong.
+
+    Returns:
+        Whether the agent has joined anew, for which it checked ``code``.
     """
     try:
         agent.read_unconfirmed()
         # An air-gapped agent does not report a log that is too short, so any proposal may be a recovery.
         if not (agent.is_air_gapped and agent.transport.get_pending().proposals):
-            return
+            return False
     except QuorumsealError as error:
         if error.code not in _MISMATCHES:
-            return
-    home, replica = agent.home, agent.replica
-    check_contains(replica, read_cosigned(home))  # Otherwise, the agent cannot tell what it would lose.
-    if (old := replica.state) is None:
-        return
-    origins = {log.origin for log in replica.logs()}
+            return False
+    home, replica, old = agent.home, agent.replica, agent.replica.state
+    cosigned = read_cosigned(home)
+    is_forgotten = not has_checkpoint(replica, cosigned)  # If so, the agent cannot tell what it would lose.
+    origins = {log.origin for log in replica.logs()} | ({cosigned.origin} if cosigned else set())
     pending = agent.transport.get_pending().proposals
     proposals = [proposal for proposal in pending if proposal.policy.log.origin not in origins]
-    if any(has_seal(proposal.policy, old.seal) for proposal in proposals):
-        return
+    if not is_forgotten and (old is None or any(has_seal(own.policy, old.seal) for own in proposals)):
+        return False
     with (
         TemporaryDirectory(prefix="restored-", dir=home.directory) as directory,
         closing(ReplicaDatabase(AgentHome(Path(directory), option=home.option))) as database,
@@ -71,28 +76,30 @@ def follow_recovery(agent: Agent, screen: Screen, *, yes: bool) -> None:
         expected = PinnedOrganization(organization=agent.settings.organization, pinned=pinned)
         read_log(restored, agent.transport, expected, 0, agent.time_budget)
         if (new := restored.state) is None:
-            return
-        proposed = None
-        if new.policy.log.origin in origins:
+            return False
+        proposed, is_unknown = None, is_forgotten and not origins <= {log.origin for log in restored.logs()}
+        if new.policy.log.origin in origins or is_unknown:  # The agent may have cosigned in this log.
             for proposal in proposals:
                 with suppress(QuorumsealError):
                     check_valid_successor(proposal, new, restored)
                     proposed = proposal.policy
             if proposed is None:
-                return
-        if old.policy.digest not in new.policy.lineage:
-            raise _lost_policy_error(home)
-        losses = find_losses(_history_of(old, replica), _history_of(new, restored))
+                return False
+        if is_anew := is_forgotten or (old is not None and old.policy.digest not in new.policy.lineage):
+            if code is None:
+                raise _join_anew_error(home)
+            check_code_of_log(code, restored, covering=load_policy(restored, new.policy.digest).position)
+        losses = find_losses(_history_of(old, replica), _history_of(new, restored)) if old else []
         with home.running(next_step="Stop it, run this command again, and then start it again."):
-            if losses:
+            if losses or is_anew:
                 _confirm(agent, screen, losses, restored, proposed, yes=yes)
             archive = _move(agent, old, restored, closed=new.policy.log.origin if proposed else "")
     for loss in losses:
         if loss.rejection and loss.signer == agent.settings.name:
             agent.outbox.add(loss.rejection, ())
-    screen.say(
-        Severity.FACT, f"Your agent now has the restored log. Its old copy is in {shell_quote(archive)}."
-    )
+    text = f"Your agent now has the restored log. Its old copy is in {shell_quote(archive)}."
+    screen.say(Severity.FACT, text)
+    return is_anew
 
 
 def _history_of(state: LogState, replica: Replica) -> History:
@@ -103,7 +110,7 @@ def _confirm(
     agent: Agent, screen: Screen, losses: list[Loss], restored: Replica, proposed: Policy | None, *, yes: bool
 ) -> None:
     screen.say(Severity.WARNING, "The recovery discards this part of your copy of the log:")
-    for text in loss_texts(losses):
+    for text in loss_texts(losses) or ["entries that your agent cosigned, and no longer has"]:
         screen.say(Severity.FACT, text, indent=GAP)
     versions, blocks = (discarded_of(proposed), blocks_of(proposed)) if proposed else ((), frozenset())
     listed = (loss for loss in losses if loss.release in versions or (loss.keys and loss.keys <= blocks))
@@ -122,11 +129,11 @@ def _confirm(
         )
 
 
-def _move(agent: Agent, old: LogState, restored: Replica, *, closed: str) -> str:
+def _move(agent: Agent, old: LogState | None, restored: Replica, *, closed: str) -> str:
     """Archive the replica and ``cosigned``, replace the replica's history, and return the archive's path."""
     home = agent.home
     archive = mkdtemp(prefix="discarded-", dir=home.directory)
-    write_transfer_file(str(Path(archive, "log.transfer")), agent.copy())
+    write_transfer_file(str(Path(archive, "log.transfer")), agent.copy() if old else ())
     with agent.replica.replacing_history(restored):
         if agent.replica.state is not old:
             reason = "Nothing was changed, because another command has updated your copy of the log"
@@ -142,13 +149,13 @@ def _move(agent: Agent, old: LogState, restored: Replica, *, closed: str) -> str
     return archive
 
 
-def _lost_policy_error(home: AgentHome) -> UserFacingError:
+def _join_anew_error(home: AgentHome) -> UserFacingError:
     return UserFacingError(
         "log.seal",
-        "Nothing was changed, because the coordinator's log lacks a policy that your copy has",
-        "Former administrators may be attacking you, so call the current ones. If they gave up that policy, "
-        'you must join anew, as "Recover from the loss of the coordinator" explains. Otherwise, send the '
-        "operator your log export:",
-        cause="policy",
-        command=home.command("fetch --log log.transfer"),
+        "Nothing was changed, because the coordinator's log lacks a policy that your copy has, or entries "
+        "that your agent cosigned and no longer has",
+        "Former administrators may be attacking you, so call the current ones. If the recovery is genuine, "
+        'join anew with the verification code from their "quorumseal policy show":',
+        cause="anew",
+        command=home.command("join --code CODE"),
     )

@@ -64,14 +64,11 @@ def closed_log_error(home: AgentHome) -> UserFacingError:
     return UserFacingError("log.seal", reason, next_step, cause="closed", command=command)
 
 
-def not_cosigned_error() -> UserFacingError:
+def not_cosigned_error(home: AgentHome) -> UserFacingError:
     """Return the error for a log that lacks the last checkpoint that the agent cosigned."""
     reason = "The coordinator's log is missing entries that this agent has already cosigned"
-    next_step = (
-        "Ask the operator to restore the log from a colleague's copy. If a recovery has discarded those "
-        'entries, you must join anew, as "Recover from the loss of the coordinator" explains.'
-    )
-    return UserFacingError("log.behind", reason, next_step, cause="cosigned")
+    next_step = "Ask the operator to restore them from a colleague's copy. If a recovery discarded them, run:"
+    return UserFacingError("log.behind", reason, next_step, cause="cosigned", command=home.command("join"))
 
 
 def split_view_error(home: AgentHome) -> UserFacingError:

@@ -78,12 +78,19 @@ def read_cosigned(home: AgentHome) -> Checkpoint | None:
         raise UserFacingError("home.damaged", reason, next_step) from None
 
 
+def has_checkpoint(replica: Replica, cosigned: Checkpoint | None) -> bool:
+    """Return whether one of the replica's logs, finished or not, contains the checkpoint, if there is one."""
+    return cosigned is None or any(
+        replica.tree_at(log, cosigned.size).root() == cosigned.root
+        for log in replica.logs()
+        if log.origin == cosigned.origin and cosigned.size <= log.size
+    )
+
+
 def check_contains(replica: Replica, cosigned: Checkpoint | None) -> None:
-    """Raise ``log.behind`` unless one of the replica's logs, finished or not, contains the checkpoint."""
-    if cosigned is not None:
-        logs = (log for log in replica.logs() if log.origin == cosigned.origin and cosigned.size <= log.size)
-        if not any(replica.tree_at(log, cosigned.size).root() == cosigned.root for log in logs):
-            raise errors.not_cosigned_error()
+    """Raise ``log.behind`` unless the replica contains the last checkpoint that the agent cosigned."""
+    if not has_checkpoint(replica, cosigned):
+        raise errors.not_cosigned_error(replica.database.home)
 
 
 class _SplitViewError(Exception):

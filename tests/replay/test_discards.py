@@ -82,14 +82,25 @@ def test_a_history_that_repeats_every_effective_entry_without_the_cosignatures_d
     assert lost(honest, forged) == ["1 routine log entry"]
 
 
-def test_a_decision_that_both_histories_have_after_the_split_is_not_lost() -> None:
+def test_a_decision_after_the_split_is_lost_even_if_the_kept_history_repeats_it_later() -> None:
     one, other = InMemoryOrg(), InMemoryOrg()
     other.force("note")
     for org in one, other:
         org.release(witness="")
         veto(org)
         org.change()
-    assert all("routine" in text for text in lost(one, other))
+    assert lost(one, other)[:3] == [
+        "the release of widget 1.0",
+        "carol's rejection of widget 2.0",
+        "a policy",
+    ]
+
+
+def test_discarding_the_log_of_an_earlier_recovery_loses_its_warnings() -> None:
+    recovered = InMemoryOrg()
+    kept = branch_of(recovered)
+    start_log_that_discards(recovered, "widget@1.0")
+    assert lost(recovered, kept) == ["a policy", "an earlier recovery's warning about widget 1.0"]
 
 
 @pytest.mark.parametrize(("action", "settles"), [("release", True), ("revoke", True), ("hold", False)])

@@ -8,17 +8,19 @@ from contextlib import closing
 from datetime import UTC, datetime
 from functools import partial
 from hashlib import sha256
+from pathlib import Path
 
 import pytest
 
 from coordinator.log.head import load_head
-from coordinator.membership.store import load_membership
+from coordinator.membership.store import StoredProposal, load_membership, put
 from coordinator.storage.restore_detection import ANSWERED, EXCUSED
 from coordinator.storage.storage import Storage
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.witness_checks import PolicyEntryBody
+from quorumseal.policy.bootstrap import draft_log_change
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.replay import index_keys
@@ -233,6 +235,64 @@ def test_a_database_that_conflicts_with_an_export_is_replaced_only_if_it_is_disc
     assert "previous database was moved" in run_operator_command(f"{command} --discard database").text
     assert stored_state().checkpoint == vetoed.state.checkpoint
     assert discarded_of(proposed_policy()) == {"widget@3.0"}
+
+
+def split_with_revocation_and_block() -> InMemoryOrg:
+    """Export Carol's history, and return one that has a revocation and a block instead of her veto."""
+    org = set_up_with_log()
+    kept = branch_of(org)
+    kept.reject(kept.submit_request(version="2.0"), "carol")
+    export(kept, "carol")
+    org.release(action="revoke")
+    org.block("dan", "alice bob")
+    org.force("status", {"head": org.state.witness_state.head})
+    org.cosign_checkpoint("alice")
+    export(org, "alice")
+    return org
+
+
+@pytest.mark.parametrize("source", ["database", "alice"])
+def test_repeating_a_recovery_keeps_what_the_first_attempt_discarded(source: str) -> None:
+    org = split_with_revocation_and_block()
+    if source == "database":
+        run_operator_command("coordinator restore alice")
+    run_operator_command(f"coordinator restore carol --no-status --new-log --discard {source}")
+    for options in "", "--discard database":
+        shown = run_operator_command(f"coordinator restore carol --no-status --new-log {options}").text
+        assert discarded_of(proposed_policy()) == {"widget@1.0"}
+        assert blocks_of(proposed_policy()) == org.state.blocked
+        assert "lost a decision: widget@1.0." in shown
+        assert "key blocks, for dan." in shown
+
+
+def test_a_recovery_that_fails_after_replacing_the_database_forgets_nothing() -> None:
+    org = split_with_revocation_and_block()
+    Path("status.json").write_bytes(org.status_file())
+    run_operator_command("coordinator restore alice")
+    run_operator_command("coordinator restore carol status.json --new-log --discard database", exit_code=3)
+    run_operator_command("coordinator restore carol --no-status --new-log")
+    assert discarded_of(proposed_policy()) == {"widget@1.0"}
+    assert blocks_of(proposed_policy()) == org.state.blocked
+
+
+def test_a_restore_into_another_database_loses_nothing_that_the_configured_one_has(tmp_path: Path) -> None:
+    org = set_up_with_log()
+    run_operator_command("coordinator backup monday")
+    org.block("dan", "alice bob")
+    run_operator_command(f"coordinator restore {export(org, 'tuesday')}")
+    run_operator_command(f"coordinator restore monday --database {tmp_path}/other.db")
+    assert (Path(settings().database).name, stored_state().blocked) == ("other.db", org.state.blocked)
+
+
+def test_a_proposal_that_was_planted_in_a_backup_is_not_restored() -> None:
+    org = set_up_with_log()
+    planted = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("mallory"), at=org.now)
+    run_operator_command("coordinator backup night")
+    lose_database()
+    with closing(Storage("night", "acme")) as backup, backup.writing() as writer:
+        put(writer, planted.policy.digest, StoredProposal(proposal=planted, at=org.now, accounts=("alice",)))
+    run_operator_command("coordinator restore night --new-log --no-status")
+    assert proposed_policy().log.key != key("mallory")
 
 
 def test_a_damaged_database_is_reported_when_it_is_replaced() -> None:

@@ -191,18 +191,53 @@ def test_a_new_log_from_a_retired_root_makes_no_agent_discard_a_policy(people: C
     assert (refused.code, "lacks a policy that your copy has" in refused.text) == ("log.seal", True)
 
 
-def test_an_agent_that_must_give_up_a_policy_joins_anew_with_a_code(people: CliOrg) -> None:
+@pytest.mark.parametrize("has_lost_replica", [False, True])
+def test_an_agent_that_must_give_up_a_policy_joins_anew_with_a_code(
+    people: CliOrg, has_lost_replica: bool
+) -> None:
     kept = branch_of(people.org)
     people.org.change()
     show(people, people.org, "carol")
+    wrong_code = people.run("carol", "join --json").json["code"]
     start_new_log(people, propose_new_log(people, kept))
-    home = people.agent_factory.home("carol").directory
-    (home / "enrolled").touch()
-    for file in *home.glob("replica.sqlite*"), home / "cosigned", home / "trust.json":
+    for file in (
+        people.agent_factory.home("carol").directory.glob("replica.sqlite*") if has_lost_replica else ()
+    ):
         file.unlink()
-    assert people.run("carol", "join --yes", exit_code=3).code == "join.code"
     code = people.run("dan", "join --json").json["code"]
-    people.run("carol", f"join --yes --code '{code}'")
+    assert "quorumseal join --code CODE" in people.run("carol", "join", exit_code=3).text
+    assert people.run("carol", f"join --code '{wrong_code}'", exit_code=3).code == "join.code"
+    assert "you have not agreed" in people.run("carol", f"join --yes --code '{code}'", exit_code=3).text
+    people.run("carol", f"join --code '{code}'", "yes")
+    assert people.agent_factory.synced("carol").state.seal == kept.state.seal
+
+
+@pytest.mark.parametrize("has_lost_replica", [False, True])
+def test_a_witness_that_joins_anew_does_not_confirm_a_veto_after_cosigning_the_release(
+    people: CliOrg, has_lost_replica: bool
+) -> None:
+    released = people.org
+    asked = released.submit_request()
+    vetoed = branch_of(released)
+    vetoed.reject(asked, "carol")
+    show(people, vetoed, "bob carol")
+    code = people.run("carol", "join --json").json["code"]
+    released.approve(asked, "alice dan")
+    released.change()
+    show(people, released, "alice")
+    for file in (
+        people.agent_factory.home("alice").directory.glob("replica.sqlite*") if has_lost_replica else ()
+    ):
+        file.unlink()
+    propose_new_log(people, vetoed)
+
+    people.run("alice", f"join --code '{code}'", "yes", "yes")
+    people.run("alice", "list", exit_code=None)
+
+    assert people.agent_factory.open("alice").state.seal == vetoed.state.seal
+    assert people.run("carol", "wait --confirmed --timeout 0 --json", exit_code=5).json["unconfirmed"] == [
+        "alice"
+    ]
 
 
 def test_an_agent_that_alone_saw_a_block_is_shown_the_block_and_continues_in_its_home(people: CliOrg) -> None:
@@ -282,4 +317,4 @@ def test_a_publisher_that_lost_its_replica_accepts_no_history_without_a_confirme
 
     assert publisher.refresh() is None  # A publisher delivers only what its replica has.
     assert code == "log.behind cosigned"
-    assert people.run("pub", "join", exit_code=3).code == "log.behind"
+    assert people.run("pub", "join", exit_code=3).code == ("log.seal" if has_new_log else "log.behind")
