@@ -46,6 +46,11 @@ def vetoes(action: str, product: str, version: str) -> str:
     return f"vetoes {action} {product} {version}"
 
 
+def vetoed_file(product: str, sha256: bytes) -> str:
+    """Return the key for the vetoes of a product's release requests that contain a file."""
+    return f"vetoed file {product} {sha256.hex()}"
+
+
 def releases(product: str | None = None) -> str:
     """Return the key for the first request about each version, of one product or of all products."""
     return f"releases {product}" if product else "releases"

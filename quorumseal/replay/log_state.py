@@ -344,6 +344,8 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
             labels.append(index_keys.STOPS)
         if is_veto(ceremony.decisions[-1], ceremony):
             labels.append(index_keys.vetoes(request.action, request.product, request.version))
+            files = request.artifacts if request.action.releases else ()
+            labels += {index_keys.vetoed_file(request.product, file.digest.sha256) for file in files}
     else:
         ceremony_state = CeremonyState.of(ceremony, logged)
         version = index_keys.requests(request.product, request.version)

@@ -17,16 +17,18 @@ from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.statements import Rejection
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.ceremony_state import find_ceremonies, load_ceremony
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
 from quorumseal.replay.vetoes import is_cancellation, is_veto
+from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import agent_keys_of, holders_of, publishers_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import describe_request
+from signer_agent.signing.statements import now
 
 MAX_WAIT_SECONDS: Final = 5.0
 NO_WAIT_VARIABLE: Final = "QUORUMSEAL_NO_WAIT_FOR_PEOPLE"
@@ -36,6 +38,7 @@ _PAUSE_SECONDS: Final = 0.1
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
+_VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL)
 
 
 class StopReport(Frozen, kw_only=True):
@@ -49,15 +52,19 @@ class StopReport(Frozen, kw_only=True):
     enough: int | None = None
     """How many of those who are missing would do, if not all of them are needed."""
     is_in_finished_log: bool = False
+    approved: str = ""
+    """A vetoed version that another request had already released, as ``PRODUCT@VERSION``."""
     cautions: tuple[str, ...] = ()
 
     @property
     def is_confirmed(self) -> bool:
-        return not (self.people or self.machines or self.is_in_finished_log)
+        return not (self.people or self.machines or self.is_in_finished_log or self.approved)
 
     @property
     def exit_code(self) -> ExitCode:
         """A closed laptop is normal, so only a missing machine is an error."""
+        if self.approved:
+            return ExitCode.REFUSED
         return exit_code_of(_UNCONFIRMED) if self.machines else ExitCode.DONE
 
     def to_json(self, exit_code: int | None = None) -> dict[str, object]:
@@ -73,6 +80,11 @@ class StopReport(Frozen, kw_only=True):
 
     def draw(self, screen: Screen, agent: Agent) -> None:
         """Draw the result, and what the user can do about it."""
+        if self.approved:
+            release = self.approved.replace("@", " ", 1)
+            screen.say(Severity.CRITICAL, f"Too late: another request has already approved {release}.")
+            screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
+            return
         if self.is_in_finished_log:
             text = f"Not confirmed: {self.subject} is in a finished log. Tell your colleagues directly."
             screen.say(Severity.WAITING, text)
@@ -172,12 +184,32 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
     while True:
         report = examine_stops(agent, stops, is_brief=True)
         excused = report.machines & unstarted
+        if approved := find_overtaken_veto(agent, stops):
+            return replace(report, approved=approved)
         report = replace(report, people=report.people | excused, machines=report.machines - excused)
         is_waiting = report.machines or (report.people and not os.environ.get(NO_WAIT_VARIABLE))
         if not (is_waiting and agent.is_current and (seconds := end - time.monotonic()) > 0):
             return replace(report, cautions=(*report.cautions, *cautions))
         time.sleep(_PAUSE_SECONDS)
         agent.sync_if_possible(wait_seconds=min(seconds, _RECEIPT_SECONDS))
+
+
+def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
+    """Return a version that one of these stops vetoes, but that an earlier commit entry keeps valid.
+
+    A coordinator could commit a parallel request just before it logs the veto. A break-glass release also
+    survives a veto of its regular request. Either way, the veto must not be reported as stopping the version.
+    """
+    state, history = agent.state, agent.history
+    for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
+        vetoed = load_ceremony(history, stop.entry.ceremony or "", before=stop.position + 1)
+        if vetoed.request.action.releases and is_veto(vetoed.decisions[-1], vetoed.ceremony):
+            label = index_keys.released(vetoed.request.product, vetoed.request.version)
+            for release in find_ceremonies(history, label):
+                is_valid = validity_of(release, state, history, at=now()).condition in _VALID
+                if is_valid and release.chain[-1].position < stop.position:
+                    return release.release
+    return ""
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

@@ -119,3 +119,18 @@ def _with_progress(found: Iterable[StoredEntry]) -> Iterator[StoredEntry]:
         progress(done, len(commits))
         yield commit
     progress(len(commits), len(commits))
+
+
+def find_vetoed_versions(history: LogHistory, request: Request) -> set[str]:
+    """Return the other versions for which a file of this request was vetoed, unless it was ever released.
+
+    A requester could otherwise escape a veto by spelling the version differently. A released file, such as a
+    license, is left out, because it would cause a warning for every later version.
+    """
+    hashes = (file.digest.sha256 for file in request.artifacts)
+    unreleased = (
+        own for own in hashes if not history.find(index_keys.released_file(request.product, own), newest=1)
+    )
+    vetoed = (index_keys.vetoed_file(request.product, sha256) for sha256 in unreleased)
+    versions = {found.request.version for label in vetoed for found in find_ceremonies(history, label)}
+    return versions - {request.version}

@@ -4,6 +4,7 @@
 import sys
 import time
 from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Iterator
 from contextlib import suppress
 from math import inf
 from typing import Final
@@ -13,12 +14,16 @@ from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_c
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
+from quorumseal.replay.log_store import StoredEntry
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.untrusted_text import shell_quote
+from signer_agent.agent import Agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
-from signer_agent.releases.confirmations import examine_stops, newest_stops
+from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.replica.errors import withheld_error
+from signer_agent.replica.own_stops import POLICY, list_own_stops
 from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
@@ -29,7 +34,7 @@ approved release becomes valid.
 With --confirmed, wait instead until every rejection, hold, revocation, and
 policy (every stop) in the current log is confirmed, so that the coordinator
 can no longer ignore it. The exit code is then 0, or 5 after the timeout. It is
-3 if one of your own statements is missing from the log.
+3 if one of your own stops has not taken effect, or came too late.
 
 Exit codes for a release:
   0  The release is approved, and its bundle is ready.
@@ -104,20 +109,38 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         _sync(context, end, seconds)
         if unlogged := agent.outbox.unlogged():  # The stop that the user is waiting for may be missing.
             raise agent.explain_unsent(unlogged[0], withheld_error())
-        report = examine_stops(agent, newest_stops(agent))
-        if report.is_confirmed or time.monotonic() >= end:
+        approved = find_overtaken_veto(agent, _require_own_stops(agent))
+        report = replace(examine_stops(agent, newest_stops(agent)), approved=approved)
+        if report.is_confirmed or approved or time.monotonic() >= end:
             break
         if not seconds and not context.as_json and sys.stdout.isatty():
             context.screen.say(Severity.WAITING, report.summary)
         seconds = _MAX_RECEIPT_SECONDS
     if report.is_confirmed:
         report = replace(report, subject="any rejection, hold, revocation, or policy in the current log")
-    exit_code = ExitCode.DONE if report.is_confirmed else ExitCode.WAITING
+    exit_code = report.exit_code if report.is_confirmed or approved else ExitCode.WAITING
     if context.as_json:
         print_json(report.to_json(exit_code))
     else:
         report.draw(context.screen, agent)
     return exit_code
+
+
+def _require_own_stops(agent: Agent) -> Iterator[StoredEntry]:
+    """Yield the entries of the stops that the user has signed, or raise an error if one has no effect."""
+    for file, stop in list_own_stops(agent.home, agent.history):
+        if stop is None:
+            what = (
+                "policy change" if file.name == POLICY else f"rejection, hold, or revocation of {file.name}"
+            )
+            raise UserFacingError(
+                "log.withheld",
+                f"Your last {what} has not taken effect",
+                "If it lacks no signature, tell your colleagues directly. If you no longer want it, run:",
+                cause="stop",
+                command=f"rm {shell_quote(str(file))}",
+            )
+        yield stop
 
 
 def _sync(context: CommandContext, end: float, seconds: float) -> None:

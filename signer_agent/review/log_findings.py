@@ -53,6 +53,8 @@ class RequestContext(Frozen):
     """The product's most recently released versions, from newest to oldest."""
     sharing_versions: tuple[str, ...] = ()
     """For a revocation or hold, the other released versions that contain any of the same files."""
+    vetoed_versions: tuple[str, ...] = ()
+    """The other versions for which one of the same files was vetoed."""
     unlogged_objector: str | None = None
     """This signer's name, if they signed a rejection of these files that never reached the log."""
     is_discarded: bool = False
@@ -77,6 +79,9 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
         return
     if context.is_discarded:
         yield DISCARDED
+    if context.vetoed_versions:
+        versions = names_text(context.vetoed_versions)
+        yield warning("rejected-before", f"Some of these files were vetoed as {request.product} {versions}")
     yield from _find_other_requests(request, context)
     yield from _find_revocations(request, context.revocations, at)
     if not any(ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies):

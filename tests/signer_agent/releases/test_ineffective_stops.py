@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A stop that never took effect, or that came too late, must not be reported as confirmed."""
+
+import pytest
+
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from signer_agent.signing.statements import now
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, GOOD, approval, subject
+from tests.harness.in_memory_org import ROLES, witnessed_log
+
+pytestmark = [pytest.mark.slow, pytest.mark.policy(log=witnessed_log("carol"))]
+
+VETO = "reject widget@1.0 --reason Malware. --yes"
+WAIT = "wait --confirmed --timeout 0"
+
+
+def test_a_dropped_veto_is_not_confirmed_after_its_request_is_aborted(people: CliOrg) -> None:
+    request = people.org.submit_request()
+    people.link.take = lambda _: None
+    people.run("carol", VETO, exit_code=3)
+    people.org.force("abort", {"ending": "expired"}, request)
+
+    refused = people.run("carol", WAIT, exit_code=3)
+
+    assert "Your last rejection, hold, or revocation of widget@1.0 has not taken effect" in refused.text
+    file = people.agent_factory.home("carol").stops_directory / "widget@1.0"
+    assert f"rm {file}" in refused.text
+    file.unlink()
+    people.run("carol", WAIT)
+
+
+@pytest.mark.parametrize("is_aborted", [False, True])
+def test_a_revocation_is_not_confirmed_without_its_commit_entry(people: CliOrg, is_aborted: bool) -> None:
+    org = people.org
+    org.release(witness="carol")
+    revocation = org.submit_request(action="revoke")
+
+    def log_without_commit(envelope: Envelope) -> None:
+        org.now = now()
+        org.force("statement", envelope.to_json(), revocation)
+
+    people.link.take = log_without_commit
+    for name in "alice", "carol":
+        people.run(name, "approve widget@1.0 --yes")
+    org.force("abort" if is_aborted else "commit", {"ending": "expired"} if is_aborted else None, revocation)
+    assert people.run("carol", WAIT, exit_code=None).exit == (3 if is_aborted else 0)
+
+
+def test_a_signed_policy_that_is_withheld_is_not_confirmed(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def drop_once_signed(proposal: Proposal) -> None:
+        people.link.proposals = [proposal] if awaited_signers(proposal, people.org.state) else []
+
+    monkeypatch.setattr(people.link, "put_proposal", drop_once_signed)
+    name = people.run("alice", "policy edit --renew --yes --json").json["proposal"]
+    people.run("bob", f"policy sign {name} --yes", exit_code=3)
+    for signer in "alice", "bob":
+        assert "Your last policy change has not taken effect" in people.run(signer, WAIT, exit_code=3).text
+
+
+def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(people: CliOrg) -> None:
+    org = people.org
+    real, decoy = org.submit_request(), org.force_request()
+
+    def commit_the_other_request_first(veto: Envelope) -> None:
+        org.now = now()
+        for name in "alice", "dan":
+            org.force("statement", approval(name, real, org.now, ROLES, "").to_json(), real)
+        org.force("commit", None, real)
+        org.force("statement", veto.to_json(), decoy)
+        org.force("abort", {"ending": "rejected"}, decoy)
+
+    people.link.take = commit_the_other_request_first
+    for command in f"{VETO} --request {decoy.digest}", WAIT:
+        shown = people.run("carol", command, exit_code=3).text
+        assert "Confirmed" not in shown
+        assert "Too late: another request has already approved widget 1.0." in shown
+        assert "quorumseal hold widget@1.0 --reason TEXT" in shown
+
+
+def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_valid(people: CliOrg) -> None:
+    people.org.release(action="break-glass", witness="carol")
+    people.org.submit_request()
+    result = people.run("carol", f"{VETO} --json", exit_code=3).json
+    assert (result["done"], result["confirmed"]) == (True, False)
+    people.org.release(action="hold", witness="carol")
+    people.run("carol", WAIT)
+
+
+@pytest.mark.parametrize("version", ["v1.0", "1.0.0"])
+def test_vetoed_files_get_a_warning_under_another_version(people: CliOrg, version: str) -> None:
+    people.org.reject(people.org.submit_request(), "carol")
+    people.org.submit_request(version=version, artifacts=(subject(),))
+    people.build(GOOD)
+    refused = people.refused("alice", f"approve widget@{version} {ARTIFACT} --yes")
+    assert "Some of these files were vetoed as widget 1.0" in refused.text
+
+
+def test_a_released_file_gets_no_warning_because_a_vetoed_version_also_had_it(people: CliOrg) -> None:
+    org = people.org
+    org.release(witness="carol")
+    org.reject(org.submit_request(version="2.0", artifacts=(subject(),)), "carol")
+    org.submit_request(version="3.0", artifacts=(subject(),))
+    people.build(GOOD)
+    assert "vetoed" not in people.run("alice", f"review widget@3.0 {ARTIFACT}", exit_code=None).text
