@@ -3,13 +3,16 @@
 
 Each procedure in the manuals has its own tests, but real incidents overlap: a victim rotates her key before
 she notices the theft, or the database is lost while a witness is on vacation. For each seed, this test founds
-an organization, plays a random *history* of such events, and checks nine invariants along the way.
+an organization, plays a random *history* of such events, and checks its invariants along the way.
+Every history ends with a split view, and with the recovery from it.
 
 * ``invariants`` lists the promises that must hold in every history.
 * ``model`` records what really happened. It imports nothing from the product and never reads the log, whose
   dates attackers can choose.
 * ``organization`` runs commands for members, and carries out the documented procedures.
-* ``events`` and ``restores`` define what can happen. ``forgeries`` sends what no honest agent would sign.
+* ``events``, ``restores``, and ``deliveries`` define what can happen. ``forgeries`` sends what no honest
+  agent would sign, and ``signing_host`` carries messages to the signing host.
+* ``split_views`` has a ``hostile_coordinator`` act against a stop, and ``discards`` recovers from that.
 * ``consumers`` compares the answers of ``verify`` with the model.
 * ``explorer`` chooses the events, and reports a failure with its seed and history.
 * ``reverts`` puts former vulnerabilities back, to show that the test finds them.

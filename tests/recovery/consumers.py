@@ -6,12 +6,13 @@ from typing import Final
 from quorumseal.errors import ExitCode
 from tests.harness.process_org import CommandResult
 from tests.recovery.invariants import Invariant
-from tests.recovery.model import Commit, Expectation
+from tests.recovery.model import Expectation
 from tests.recovery.organization import CONSUMER, RecoveryScenario, artifact_name, download_site
 
 _PROMISES: Final = {
     Expectation.VALID: (ExitCode.DONE, Invariant.HONEST_RELEASES_SURVIVE),
     Expectation.VOID: (ExitCode.REVOKED, Invariant.STOLEN_KEYS_COUNT_FOR_NOTHING),
+    Expectation.HELD: (ExitCode.REVOKED, Invariant.RESTORES_KEEP_ONE_HISTORY),
     Expectation.REVOKED: (ExitCode.REVOKED, Invariant.RESTORES_KEEP_ONE_HISTORY),
 }
 
@@ -29,7 +30,7 @@ def check_consumers(organization: RecoveryScenario) -> None:
             continue
         expected_exit, invariant = _PROMISES[release.expectation]
         for trust_file in ("founding-trust.json", "new-trust.json"):
-            answer = _verify(organization, release, f"--trust {trust_file} --status status.json")
+            answer = verify(organization, release.version, f"--trust {trust_file} --status status.json")
             invariant.check(
                 answer.exit == expected_exit,
                 f"Version {release.version} must be {release.expectation.name.lower()}, but with {trust_file}"
@@ -41,7 +42,7 @@ def check_consumers(organization: RecoveryScenario) -> None:
     for release in [release for release in model.releases if release.policy_number < model.policy_number][
         -2:
     ]:
-        answer = _verify(organization, release, "--trust new-trust.json")
+        answer = verify(organization, release.version, "--trust new-trust.json")
         Invariant.NEW_TRUST_FILES_REJECT_OLD_POLICIES.check(
             answer.exit in (ExitCode.REFUSED, ExitCode.CANNOT_TELL),
             f"With only the files of policy {release.policy_number}, `verify` exits with {answer.exit} for"
@@ -49,6 +50,6 @@ def check_consumers(organization: RecoveryScenario) -> None:
         )
 
 
-def _verify(organization: RecoveryScenario, release: Commit, options: str) -> CommandResult:
-    artifact = f"../{download_site(release.version)}/{artifact_name(release.version)}"
-    return organization.attempt(CONSUMER, f"verify {artifact} --version {release.version} {options}")
+def verify(organization: RecoveryScenario, version: str, options: str) -> CommandResult:
+    artifact = f"../{download_site(version)}/{artifact_name(version)}"
+    return organization.attempt(CONSUMER, f"verify {artifact} --version {version} {options}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The events of a history, except for restores. ``explorer`` says when each one can happen."""
+"""The events of a history, except for restores and deliveries. ``explorer`` says when each can happen."""
 
 import shutil
 import time
@@ -331,7 +331,12 @@ def resume_request(organization: RecoveryScenario) -> None:
     if ending == "commit" or story.chance(0.5):
         output += organization.attempt(reviewer, "approve --reapprove --yes").text
         expected.add(reviewer.name)
-    if request.may_need_review:
+    if request.has_new_target:
+        renewed = sorted(organization.open_approvers(requester, version))
+        Invariant.DELIVERIES_FOLLOW_APPROVALS.check(
+            not renewed, f"{renewed} renewed an approval that was given for other targets: {output}"
+        )
+    if request.may_need_review or request.has_new_target:
         for member in (requester, reviewer):
             if member.name in expected:
                 organization.approve(member, version)

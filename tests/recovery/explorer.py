@@ -7,14 +7,16 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from tests.recovery import events, restores
+from tests.recovery import deliveries, discards, events, restores, split_views
 from tests.recovery.consumers import check_consumers
 from tests.recovery.machines import open_machines
 from tests.recovery.model import ROOT_THRESHOLD
 from tests.recovery.organization import RecoveryScenario
 from tests.simulation.scenario import RandomScenario
 
-EVENTS_PER_HISTORY: Final = 10
+EVENTS_PER_HISTORY: Final = 12
+FIRST_SEED_WITH_EARLY_PUBLISHER: Final = 50
+"""Lower seeds add the publisher and the signing host after ten random events, and the others after two."""
 
 Event = Callable[[RecoveryScenario], None]
 
@@ -45,24 +47,34 @@ def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Co
 
 
 def _play(organization: RecoveryScenario) -> None:
-    model = organization.model
+    before_publisher = 10 if organization.story.number < FIRST_SEED_WITH_EARLY_PUBLISHER else 2
     organization.found()
     _play_event(organization, events.release)
-    for _ in range(EVENTS_PER_HISTORY):
+    _play_random_events(organization, before_publisher)
+    _play_event(organization, deliveries.add_publisher_and_signing_host)
+    _play_event(organization, events.release)
+    _play_random_events(organization, EVENTS_PER_HISTORY - before_publisher)
+    discards.recover_from_split_view(organization, split_views.play_split_view(organization))
+    _play_event(organization, deliveries.release_with_signature)
+
+
+def _play_random_events(organization: RecoveryScenario, count: int) -> None:
+    for _ in range(count):
         weights = _weigh_possible_events(organization)
         _play_event(organization, *organization.story.choices([*weights], [*weights.values()]))
     # Every incident is brought to its end, because most promises are about the time after the recovery.
-    if model.absent:
+    if organization.model.absent:
         _play_event(organization, restores.return_from_vacation)
-    if model.theft:
+    if organization.model.theft:
         _play_event(organization, events.recover_from_theft)
-    _play_event(organization, events.release)
 
 
 def _play_event(organization: RecoveryScenario, event: Event) -> None:
     event(organization)
     events.check_blocks(organization)
     check_consumers(organization)
+    if organization.model.publisher:
+        deliveries.check_targets(organization)
 
 
 def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
@@ -104,5 +116,7 @@ def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
         (restores.back_up, 1, True),
         (restores.lose_database, 6 if model.absent else 1, model.has_root_quorum),
         (restores.lose_coordinator, 1, model.has_root_quorum),
+        (deliveries.add_target, 3, can_change_policy and model.publisher),
+        (deliveries.revoke_delivered_release, 3, can_release and deliveries.delivered_releases(organization)),
     ]
     return {event: weight for event, weight, is_possible in table if is_possible}

@@ -10,7 +10,8 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.key_blocks import keys_of
-from quorumseal.statements.notes import KeyBlock, attachments_of
+from quorumseal.rpc.artifact_transfer import upload_artifact
+from quorumseal.statements.notes import GoAhead, KeyBlock, attachments_of
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.signing.statements import now, sign_draft
@@ -49,6 +50,22 @@ def send_block(laptop: Path, target: str) -> str | None:
         return KeyBlock(
             signer=agent.settings.name, signed_at=now(), policy=policy.digest, owner=target, keys=keys
         )
+
+    return _send(laptop, draft)
+
+
+def send_go_ahead(laptop: Path, version: str, artifact: str) -> str | None:
+    """Tell the publisher to deliver a release, whatever targets its approvers saw."""
+
+    def draft(agent: Agent) -> Statement:
+        ceremonies = ceremonies_of(agent.history, "widget", version)
+        request = next(ceremony for ceremony in reversed(ceremonies) if ceremony.is_committed).request
+        # The coordinator may have lost the file together with its machine.
+        upload_artifact(
+            agent.transport, request.digest, request.artifacts[0].digest.sha256, str(laptop / artifact)
+        )
+        policy = agent.state.policy.digest
+        return GoAhead(signer=agent.settings.name, signed_at=now(), request=request.digest, policy=policy)
 
     return _send(laptop, draft)
 

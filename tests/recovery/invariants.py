@@ -37,6 +37,20 @@ class Invariant(Enum):
     REVIEWS_COUNT_ONCE = (
         "One review contributes to at most one commit, and to none after a cancellation or a veto."
     )
+    CONFIRMED_STOPS_HOLD = (
+        "Once a stop is reported as confirmed, no vetoed request gets a bundle, no later status file omits"
+        " the hold or revocation, and no publisher or signing host acts against the stop."
+    )
+    VETOES_APPLY_TO_VERSIONS = (
+        "In a log that has a veto, the version gets no bundle from approvers who were not shown that veto."
+    )
+    NOTHING_IS_DISCARDED_SILENTLY = (
+        "A recovery discards one side of a split view only if the operator names it and each affected agent's"
+        " owner agrees, and --yes then approves no version that lost a stop."
+    )
+    DELIVERIES_FOLLOW_APPROVALS = (
+        "A target has no revoked release, and no release whose approvers did not see that target."
+    )
 
     def check(self, holds: bool, violation: str) -> None:
         if not holds:

@@ -17,7 +17,7 @@ ROOT_THRESHOLD: Final = 2
 
 @dataclass(eq=False)
 class Member:
-    """A person with one laptop. After a theft, a new ``Member`` with the same name has the new laptop."""
+    """A signer with one computer. After a theft, a new ``Member`` with the same name has the new laptop."""
 
     name: str
     role: str
@@ -34,7 +34,7 @@ class Member:
 
 def list_names(members: list[Member]) -> str:
     *others, last = (member.name for member in members)
-    return f"{', '.join(others)} and {last}"
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 class Expectation(Enum):
@@ -44,6 +44,7 @@ class Expectation(Enum):
     VOID = auto()
     """It needed a stolen key after the theft."""
     REVOKED = auto()
+    HELD = auto()
     UNSPECIFIED = auto()
     """It needed the victim before the theft, but the drafter of the recovery had no evidence of that."""
 
@@ -58,6 +59,8 @@ class Commit:
     policy_number: int
     is_release: bool = True
     expectation: Expectation = Expectation.VALID
+    targets: tuple[str, ...] = ()
+    """The targets that the policy had when the signers approved."""
 
 
 @dataclass
@@ -91,6 +94,8 @@ class ReviewedRequest:
     """The policy under which the request was last made. Any later policy has interrupted it."""
     may_need_review: bool = False
     """Whether a release was revoked or may have become void since the request, which prevents a renewal."""
+    has_new_target: bool = False
+    """Whether the policy has gained a target since the review, which must prevent a renewal."""
 
     def __post_init__(self) -> None:
         self._rotations = (self.requester.rotations, self.reviewer.rotations)
@@ -117,6 +122,19 @@ class Model:
     unfinished_request: ReviewedRequest | None = None
     finished_requests: list[ReviewedRequest] = field(default_factory=list)
     """The resumed requests whose review was used up by a commit, a cancellation, or a veto."""
+    publisher: Member | None = None
+    targets: tuple[str, ...] = ()
+    checked_commits: int = 0
+    """The number of commits that existed when the targets were last checked."""
+    witnesses: list[Member] = field(default_factory=list)
+    """The witnesses that the policy names. If there are none, every member is a witness."""
+    contested_version: str | None = None
+    """A version that the coordinator tried to release on one side of a split view."""
+
+    @property
+    def machine_signers(self) -> list[Member]:
+        servers = [witness for witness in self.witnesses if witness not in self.members]
+        return [self.publisher, *servers] if self.publisher else servers
 
     @property
     def releases(self) -> list[Commit]:
@@ -162,7 +180,7 @@ class Model:
         return self.has_root_quorum and not any(member.is_blocked for member in self.members)
 
     def record_commit(self, version: str, signers: list[Member], *, is_release: bool = True) -> None:
-        self.commits.append(Commit(version, signers, self.policy_number, is_release))
+        self.commits.append(Commit(version, signers, self.policy_number, is_release, targets=self.targets))
         if not is_release:
             self._record_lost_release()
 

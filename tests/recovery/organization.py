@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from itertools import count
 from typing import Final
 
+from quorumseal.errors import ExitCode
 from tests.harness.process_org import CommandResult
 from tests.recovery.invariants import Invariant
 from tests.recovery.machines import OPERATOR, Machines
@@ -33,6 +34,11 @@ quorum = {{ engineering = 1, security = 1, release = 1 }}
 requester_counts = true
 veto = ["security"]
 [[rule]]
+action = "hold"
+products = ["widget"]
+quorum = {{ everyone = 2 }}
+requester_counts = true
+[[rule]]
 action = "revoke"
 products = ["widget"]
 quorum = {{ engineering = 1, security = 1, release = 1 }}
@@ -42,6 +48,17 @@ requester_counts = true
 
 def artifact_name(version: str) -> str:
     return f"widget-{version}.tar.gz"
+
+
+def bundle_name(version: str) -> str:
+    return f"widget@{version}.quorumseal.json"
+
+
+def has_succeeded(answer: CommandResult) -> bool:
+    """Return whether a command did its work, even if it logged a stop that a machine has yet to confirm."""
+    if answer.exit != ExitCode.WAITING:
+        return answer.exit == ExitCode.DONE
+    return answer.code_and_cause == "stop.unconfirmed" or "shut them down until they have" in answer.text
 
 
 def download_site(version: str) -> str:
@@ -73,13 +90,15 @@ class RecoveryScenario:
 
     # Commands.
 
-    def attempt(self, who: Member | str, command: str, *, types_yes: bool = False) -> CommandResult:
+    def attempt(
+        self, who: Member | str, command: str, *, types_yes: bool = False, piped: bytes = b""
+    ) -> CommandResult:
         """Run a command that may fail, on a member's laptop or on a named machine."""
         machine = who.laptop if isinstance(who, Member) else who
-        answer = self.machines.run(machine, command, types_yes=types_yes)
+        answer = self.machines.run(machine, command, types_yes=types_yes, piped=piped)
         outcome = f"  (exit {answer.exit}, {answer.code})" if answer.exit else ""
         self._trace(f"    {machine}$ quorumseal {command}{outcome}")
-        if isinstance(who, Member) and answer.exit == 0:
+        if isinstance(who, Member) and has_succeeded(answer):
             who.stored_commits = len(self.model.commits)
         return answer
 
@@ -94,8 +113,17 @@ class RecoveryScenario:
         """Run a command that must succeed."""
         answer = self.attempt(who, command, types_yes=types_yes)
         machine = who.laptop if isinstance(who, Member) else who
-        promised_by.check(answer.exit == 0, f"`quorumseal {command}` failed on {machine}: {answer.text}")
+        promised_by.check(has_succeeded(answer), f"`quorumseal {command}` failed on {machine}: {answer.text}")
         return answer
+
+    def run_publisher(self) -> str:
+        """Let the publisher do everything that is due, and return what it printed."""
+        assert self.model.publisher is not None
+        output = " ".join(self.machines.run_publisher(self.model.publisher.laptop).split())
+        self._trace(
+            f"    {self.model.publisher.laptop}$ quorumseal agent run  ({output or 'nothing is due'})"
+        )
+        return output
 
     # Founding and backups.
 
@@ -170,6 +198,8 @@ class RecoveryScenario:
     def publish(self, version: str, signers: list[Member], *, by: Member | str | None = None) -> None:
         """Record a release that has just reached its quorum, and fetch its bundle on the last laptop."""
         self.model.record_commit(version, signers)
+        for witness in self.model.witnesses:
+            self.run(witness, "agent run --once")
         self.run(by or signers[-1], f"fetch widget@{version} --to ../{download_site(version)}")
 
     def release(self, signers: list[Member]) -> str:
@@ -190,12 +220,17 @@ class RecoveryScenario:
     def choose_root_quorum(self) -> list[Member]:
         return self.story.sample(self.model.available_root, ROOT_THRESHOLD)
 
-    def change_policy(self, command: str, root_quorum: Sequence[Member] = ()) -> None:
-        """Have one root member draft a policy with ``policy COMMAND``, and a second one sign it by name."""
+    def change_policy(self, command: str, root_quorum: Sequence[Member] = ()) -> CommandResult:
+        """Have one root member draft a policy with ``policy COMMAND``, and a second one sign it by name.
+
+        Returns:
+            The result of the second member's command.
+        """
         drafter, second = root_quorum or self.choose_root_quorum()
         proposal = self.proposal_in(self.run(drafter, f"policy {command} --yes --json"))
-        self.run(second, f"policy sign {proposal} --yes")
+        signed = self.run(second, f"policy sign {proposal} --yes")
         self.check_policy_adopted(second)
+        return signed
 
     def proposal_in(self, answer: CommandResult) -> str:
         """Return the name of the proposal that an honest member has signed without naming it."""
@@ -207,11 +242,14 @@ class RecoveryScenario:
         return proposal
 
     def edit_policy_file(self, who: Member | str, old: str, new: str) -> str:
-        """Write a changed copy of the policy on a laptop, and return the file's name."""
+        """Write a changed copy of the policy on a laptop, and return the file's name.
+
+        If ``old`` is empty, ``new`` is appended.
+        """
         text = self.run(who, "policy show --toml").out
-        assert text.count(old) == 1, text
+        assert not old or text.count(old) == 1, text
         laptop = self.machines.directory(who.laptop if isinstance(who, Member) else who)
-        (laptop / "policy.toml").write_text(text.replace(old, new))
+        (laptop / "policy.toml").write_text(text.replace(old, new) if old else f"{text}\n{new}")
         return "policy.toml"
 
     def check_policy_adopted(self, member: Member) -> None:

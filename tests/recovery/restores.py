@@ -78,7 +78,7 @@ def lose_database(organization: RecoveryScenario) -> None:
     machines.stop_coordinator()
     for name in ("coordinator.db", "coordinator.db-wal", "coordinator.db-shm", "high-water-mark"):
         (machines.coordinator_directory / name).unlink(missing_ok=True)
-    command = f"coordinator restore {organization.newest_backup} {_collect_copies(organization, consulted)}"
+    command = f"coordinator restore {organization.newest_backup} {collect_copies(organization, consulted)}"
     if unshared == "revocation":
         _restore_without_published_revocation(organization, command)
     else:
@@ -151,7 +151,7 @@ def _restore_without_published_revocation(organization: RecoveryScenario, comman
     organization.tell(
         f"The restore is refused, so {absent.name} sends a copy.", "restore behind the status file"
     )
-    organization.run(OPERATOR, f"coordinator restore {_collect_copies(organization, [absent])}")
+    organization.run(OPERATOR, f"coordinator restore {collect_copies(organization, [absent])}")
 
 
 def _start_new_log_in_place(organization: RecoveryScenario, *, has_lost_entries: bool) -> None:
@@ -164,7 +164,7 @@ def _start_new_log_in_place(organization: RecoveryScenario, *, has_lost_entries:
     # This is the one kind of proposal that --yes may sign without its name.
     for member in (root_quorum := organization.choose_root_quorum()):
         organization.proposal_in(organization.run(member, "policy sign --yes --json"))
-    _check_new_log_adopted(organization, root_quorum[-1])
+    check_new_log_adopted(organization, root_quorum[-1])
 
 
 def lose_coordinator(organization: RecoveryScenario) -> None:
@@ -178,18 +178,18 @@ def lose_coordinator(organization: RecoveryScenario) -> None:
     )
     machines.stop_coordinator()
     shutil.rmtree(machines.coordinator_directory)
-    files = f"{_collect_copies(organization, consulted)} ../{CONSUMER}/status.json"
+    files = f"{collect_copies(organization, consulted)} ../{CONSUMER}/status.json"
     place = f"--address {machines.address} --listen {machines.address}"
     lines = organization.run(OPERATOR, f"coordinator restore {files} --new-log {place} --json").json[
         "invitations"
     ]
     machines.start_coordinator()
-    for member in model.members:
+    for member in (*model.members, *model.machine_signers):
         member.join_line = lines[member.name]
     for member in (root_quorum := organization.choose_root_quorum()):
         _follow_to_new_machine(organization, member)
-    _check_new_log_adopted(organization, root_quorum[-1])
-    for member in model.available:
+    check_new_log_adopted(organization, root_quorum[-1])
+    for member in (*model.available, *model.machine_signers):
         _follow_to_new_machine(organization, member)
     if (
         model.theft
@@ -200,7 +200,7 @@ def lose_coordinator(organization: RecoveryScenario) -> None:
     organization.back_up()
 
 
-def _check_new_log_adopted(organization: RecoveryScenario, member: Member) -> None:
+def check_new_log_adopted(organization: RecoveryScenario, member: Member) -> None:
     organization.check_policy_adopted(member)
     # No approval is renewed across logs, because the new log may have lost a veto.
     organization.model.unfinished_request = None
@@ -219,7 +219,7 @@ def _choose_consulted_members(organization: RecoveryScenario) -> list[Member]:
     return consulted
 
 
-def _collect_copies(organization: RecoveryScenario, members: list[Member]) -> str:
+def collect_copies(organization: RecoveryScenario, members: list[Member]) -> str:
     """Have members copy their logs while the coordinator is down, and return the files' names."""
     for member in members:
         organization.run(member.laptop, f"fetch --log {member.laptop}.transfer --to ../{OPERATOR}")

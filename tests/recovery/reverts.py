@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Puts vulnerabilities back into the product, one at a time, to show that the recovery test finds them.
 
-Each function replaces the smallest possible part of the product with its behavior in version 1.0.0rc1, or
+Each function replaces the smallest possible part of the product with its behavior in an earlier version, or
 with a design that was rejected. The replacement applies to the coordinator and to all agents. If the replaced
 name no longer exists, ``setattr`` fails, so a refactoring cannot silently disable a revert.
 """
@@ -14,20 +14,22 @@ from typing import Any, Final
 import pytest
 
 from coordinator.api import callers
-from coordinator.log import rollback_detector
+from coordinator.log import recovery, rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
 from quorumseal.policy import policy_edits
 from quorumseal.policy.key_and_release_history import CommitTimes
-from quorumseal.replay import index_keys, log_state
+from quorumseal.release_key import policy_receipts
+from quorumseal.replay import index_keys, log_state, vetoes
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import StoredEntry
-from quorumseal.rules import approval_renewal
+from quorumseal.replay.stops import StopTracker
+from quorumseal.rules import approval_renewal, delivery
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from signer_agent.home.home import AgentHome
-from signer_agent.organization import proposals, show_command, sign_command
+from signer_agent.organization import join_recovery, proposals, show_command, sign_command
 
 Revert = Callable[[pytest.MonkeyPatch], None]
 
@@ -120,6 +122,36 @@ def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(approval_renewal, "_since_last_end", since_last_ending)
 
 
+def confirm_every_logged_stop(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 1 of ADR 60, a stop counts as confirmed although witnesses or publishers lack it."""
+    patch.setattr(StopTracker, "find_shortfalls", lambda *_, **__: [])
+
+
+def confirm_policies_without_receipts(patch: pytest.MonkeyPatch) -> None:
+    """Without the rest of rule 1, a policy counts as confirmed although a signing host lacks it."""
+    patch.setattr(policy_receipts, "find_unconfirmed_keys", lambda *_: [])
+
+
+def apply_vetoes_to_one_request(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 2, a veto ends only the request that it answers."""
+    patch.setattr(vetoes, "_stopped_by", lambda _: set())
+
+
+def restore_the_longest_history(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 3, ``restore`` chooses between conflicting sources by itself."""
+    patch.setattr(recovery, "_choose", lambda branches: branches[0])
+
+
+def follow_recoveries_without_asking(patch: pytest.MonkeyPatch) -> None:
+    """Without the rest of rule 3, ``join`` discards a part of the agent's log without its owner's consent."""
+    patch.setattr(join_recovery, "_confirm", lambda *_, **__: None)
+
+
+def deliver_to_later_targets(patch: pytest.MonkeyPatch) -> None:
+    """Without rule 4, a go-ahead sends a release to every target of the active policy."""
+    patch.setattr(delivery, "is_approved_for", lambda *_: True)
+
+
 REVERTS: Final[dict[str, Revert]] = {
     revert.__name__: revert
     for revert in (
@@ -132,5 +164,11 @@ REVERTS: Final[dict[str, Revert]] = {
         forget_absent_witnesses,
         sign_any_proposal_with_yes,
         renew_used_approvals,
+        confirm_every_logged_stop,
+        confirm_policies_without_receipts,
+        apply_vetoes_to_one_request,
+        restore_the_longest_history,
+        follow_recoveries_without_asking,
+        deliver_to_later_targets,
     )
 }

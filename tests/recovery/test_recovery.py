@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """No history violates an invariant, and each invariant is violated when its defense is removed."""
 
-from collections import Counter
 from typing import Final
 
 import pytest
@@ -13,19 +12,43 @@ from tests.recovery.invariants import Invariant, InvariantViolationError
 pytestmark = pytest.mark.slow
 
 SITUATIONS: Final = {
-    *("release", "revocation", "future-dated rejection"),
-    *("rotation", "departure", "newcomer"),
-    *("theft", "backdated theft", "rotation after a theft", "thief's proposal"),
-    *("block", "blocked thief completes a proposal"),
-    *("recovery", "recovery by a drafter who was offline"),
-    *("colluders block a root quorum", "colluders block the whole root"),
-    *("open request", "policy change that interrupts a request"),
-    *(f"resumed request ends with a {ending}" for ending in ("commit", "cancellation", "veto")),
-    "request repeated after its review was used",
-    *("vacation", "return", "return after a restore"),
-    *("backup", "restore of a stale backup", "restore behind the status file", "restore --without"),
-    *("new log", "new log that drops an absent member's entries", "new log on a new machine"),
+    4: {
+        *("release", "revocation", "future-dated rejection", "newcomer", "backdated theft", "block"),
+        *("recovery", "recovery by a drafter who was offline", "colluders block the whole root"),
+        *("open request", "policy change that interrupts a request"),
+        *("resumed request ends with a cancellation", "request repeated after its review was used"),
+        *("backup", "restore of a stale backup", "go-ahead for a later target"),
+        *("hidden veto of one of two parallel requests", "confirmed stop"),
+    },
+    13: {
+        *("thief's proposal", "vacation", "return after a restore", "restore --without"),
+        *("new log that drops an absent member's entries", "revocation of a delivered release"),
+        *("hidden revocation", "unconfirmed stop", "unconfirmed stop that lets the attacker get a delivery"),
+        "recovery that discards a stop",
+    },
+    23: {
+        *("rotation", "departure", "theft", "blocked thief completes a proposal"),
+        *("resumed request ends with a commit", "new log on a new machine", "additional target"),
+        *("hidden removal of a key", "unconfirmed stop that lets the attacker get a signature"),
+        "recovery that keeps a stop",
+    },
+    30: {
+        *("return", "restore behind the status file", "new log"),
+        *("hidden veto of a request that is then repeated", "approvals that are moved behind a veto"),
+    },
+    38: {
+        *("rotation after a theft", "resumed request ends with a veto"),
+        *("hidden veto", "unconfirmed stop that lets the attacker get a bundle"),
+    },
+    39: {
+        "colluders block a root quorum",
+        *("hidden hold", "unconfirmed stop that lets the attacker get a later status file"),
+    },
 }
+"""Every situation, under the seed of an everyday history that must cover it.
+
+Changing the events or their weights changes all histories, and needs new seeds.
+"""
 
 DETECTIONS: Final = [
     (reverts.issue_the_founding_trust_file, 23, Invariant.NEW_TRUST_FILES_REJECT_OLD_POLICIES),
@@ -38,18 +61,24 @@ DETECTIONS: Final = [
     (reverts.forget_absent_witnesses, 39, Invariant.RESTORES_KEEP_ONE_HISTORY),
     (reverts.sign_any_proposal_with_yes, 30, Invariant.YES_SIGNS_ONLY_KNOWN_PROPOSALS),
     (reverts.renew_used_approvals, 4, Invariant.REVIEWS_COUNT_ONCE),
+    (reverts.confirm_every_logged_stop, 38, Invariant.CONFIRMED_STOPS_HOLD),
+    (reverts.confirm_every_logged_stop, 13, Invariant.CONFIRMED_STOPS_HOLD),
+    (reverts.confirm_policies_without_receipts, 23, Invariant.CONFIRMED_STOPS_HOLD),
+    (reverts.apply_vetoes_to_one_request, 30, Invariant.VETOES_APPLY_TO_VERSIONS),
+    (reverts.restore_the_longest_history, 4, Invariant.NOTHING_IS_DISCARDED_SILENTLY),
+    (reverts.follow_recoveries_without_asking, 38, Invariant.NOTHING_IS_DISCARDED_SILENTLY),
+    (reverts.deliver_to_later_targets, 4, Invariant.DELIVERIES_FOLLOW_APPROVALS),
 ]
 """Each vulnerability, with a seed that exposes it and the invariant that it violates there."""
 
-EVERYDAY_SEEDS: Final = sorted({seed for _, seed, _ in DETECTIONS})
-"""The seeds of every run. Changing the events or their weights changes all histories, and needs new seeds."""
-FURTHER_SEEDS: Final = [seed for seed in range(50) if seed not in EVERYDAY_SEEDS]
+FURTHER_SEEDS: Final = [seed for seed in range(100) if seed not in SITUATIONS]
 
 
-def test_the_default_random_histories_cover_every_situation_and_violate_no_invariant() -> None:
-    covered = sum(map(play_history, EVERYDAY_SEEDS), Counter[str]())
+@pytest.mark.parametrize("seed", SITUATIONS)
+def test_an_everyday_history_covers_its_situations_and_violates_no_invariant(seed: int) -> None:
+    covered = set(play_history(seed))
 
-    assert set(covered) == SITUATIONS
+    assert SITUATIONS[seed] <= covered <= set().union(*SITUATIONS.values())
 
 
 @pytest.mark.deep("recovery")
