@@ -17,7 +17,7 @@ from urllib.parse import urljoin, urlsplit
 from quorumseal.artifacts.downloads import is_allowed
 
 FIELDS: Final = (
-    *("name", "version", "scripts", "bin", "directories", "os", "cpu", "libc", "engines"),
+    *("name", "version", "scripts", "bin", "directories", "os", "cpu", "libc", "engines", "_hasShrinkwrap"),
     *("dependencies", "optionalDependencies", "peerDependencies", "devDependencies", "acceptDependencies"),
     *("bundleDependencies", "bundledDependencies", "dependenciesMeta", "peerDependenciesMeta"),
 )

@@ -124,6 +124,7 @@ def find_difference(item: Item, tarball: bytes) -> str:
         with tarfile.open(fileobj=io.BytesIO(tarball)) as archive:
             files = {member.name.partition("/")[2]: member for member in archive if member.isfile()}
             manifest = json.load(archive.extractfile(files["package.json"]) or io.BytesIO())
+        manifest["_hasShrinkwrap"] = "npm-shrinkwrap.json" in files
         forms = [expected_metadata(form, tarball) for form in _published_forms(manifest, files)]
     except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
         return "its package.json cannot be read"

@@ -46,7 +46,9 @@ async function readManifest(tarball) {
   if (!manifest.bin && manifest.directories?.bin) {
     manifest.bin = names.filter(file => `/${file}`.startsWith(path.join("/", manifest.directories.bin, "/")))
   }
-  return (await json.normalize({ steps: STEPS })).content
+  const { _hasShrinkwrap, ...normalized } = (await json.normalize({ steps: STEPS })).content
+  // Without this flag, npm ignores the approved lock file.
+  return files.has("npm-shrinkwrap.json") ? { ...normalized, _hasShrinkwrap: true } : normalized
 }
 
 function findProblem(manifest, options) {
