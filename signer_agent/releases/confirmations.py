@@ -38,7 +38,8 @@ _PAUSE_SECONDS: Final = 0.1
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
-_VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL)
+_VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL, Validity.UNWITNESSED)
+"""An unwitnessed release may still have a bundle, because the coordinator can withhold cosignatures."""
 
 
 class StopReport(Frozen, kw_only=True):
@@ -162,6 +163,7 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
         people=missing & policy.persons,
         machines=missing - policy.persons,
         enough=needed if needed < len(missing) and all(one.names == missing for one in shortfalls) else None,
+        approved=find_overtaken_veto(agent, stops),
         is_in_finished_log=any(stop not in found for stop in stops),
         cautions=tuple(f"{name}'s key is blocked, so it confirms nothing." for name in blocked),
     )
@@ -184,8 +186,8 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
     while True:
         report = examine_stops(agent, stops, is_brief=True)
         excused = report.machines & unstarted
-        if approved := find_overtaken_veto(agent, stops):
-            return replace(report, approved=approved)
+        if report.approved:
+            return report
         report = replace(report, people=report.people | excused, machines=report.machines - excused)
         is_waiting = report.machines or (report.people and not os.environ.get(NO_WAIT_VARIABLE))
         if not (is_waiting and agent.is_current and (seconds := end - time.monotonic()) > 0):
@@ -195,7 +197,7 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
 
 
 def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
-    """Return a version that one of these stops vetoes, but that an earlier commit entry keeps valid.
+    """Return a version that an earlier commit entry keeps valid, although it or all its files are vetoed.
 
     A coordinator could commit a parallel request just before it logs the veto. A break-glass release also
     survives a veto of its regular request. Either way, the veto must not be reported as stopping the version.
@@ -204,8 +206,13 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
     for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
         vetoed = load_ceremony(history, stop.entry.ceremony or "", before=stop.position + 1)
         if vetoed.request.action.releases and is_veto(vetoed.decisions[-1], vetoed.ceremony):
-            label = index_keys.released(vetoed.request.product, vetoed.request.version)
-            for release in find_ceremonies(history, label):
+            request, hashes = vetoed.request, {file.digest.sha256 for file in vetoed.request.artifacts}
+            with_file = find_ceremonies(history, index_keys.released_file(request.product, min(hashes)))
+            twins = (
+                own for own in with_file if hashes <= {file.digest.sha256 for file in own.request.artifacts}
+            )
+            same_version = find_ceremonies(history, index_keys.released(request.product, request.version))
+            for release in (*same_version, *twins):
                 is_valid = validity_of(release, state, history, at=now()).condition in _VALID
                 if is_valid and release.chain[-1].position < stop.position:
                     return release.release

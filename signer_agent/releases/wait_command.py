@@ -4,9 +4,10 @@
 import sys
 import time
 from argparse import ArgumentParser, ArgumentTypeError
-from collections.abc import Iterator
+from collections.abc import Mapping
 from contextlib import suppress
 from math import inf
+from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
@@ -14,7 +15,6 @@ from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_c
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
-from quorumseal.replay.log_store import StoredEntry
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -23,7 +23,7 @@ from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.replica.errors import withheld_error
-from signer_agent.replica.own_stops import POLICY, list_own_stops
+from signer_agent.replica.own_stops import find_effect, list_own_stops
 from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
@@ -109,16 +109,20 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         _sync(context, end, seconds)
         if unlogged := agent.outbox.unlogged():  # The stop that the user is waiting for may be missing.
             raise agent.explain_unsent(unlogged[0], withheld_error())
-        approved = find_overtaken_veto(agent, _require_own_stops(agent))
-        report = replace(examine_stops(agent, newest_stops(agent)), approved=approved)
-        if report.is_confirmed or approved or time.monotonic() >= end:
+        own, seconds_left = list_own_stops(agent.home), end - time.monotonic()
+        if seconds_left > 0 and own.keys() & agent.state.open_ceremonies.keys():
+            seconds = _MAX_RECEIPT_SECONDS  # A hold or revocation is still collecting approvals.
+            continue
+        _check_own_stops(agent, own)
+        report = examine_stops(agent, newest_stops(agent))
+        if report.is_confirmed or report.approved or time.monotonic() >= end:
             break
         if not seconds and not context.as_json and sys.stdout.isatty():
             context.screen.say(Severity.WAITING, report.summary)
         seconds = _MAX_RECEIPT_SECONDS
     if report.is_confirmed:
         report = replace(report, subject="any rejection, hold, revocation, or policy in the current log")
-    exit_code = report.exit_code if report.is_confirmed or approved else ExitCode.WAITING
+    exit_code = report.exit_code if report.is_confirmed or report.approved else ExitCode.WAITING
     if context.as_json:
         print_json(report.to_json(exit_code))
     else:
@@ -126,21 +130,16 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
     return exit_code
 
 
-def _require_own_stops(agent: Agent) -> Iterator[StoredEntry]:
-    """Yield the entries of the stops that the user has signed, or raise an error if one has no effect."""
-    for file, stop in list_own_stops(agent.home, agent.history):
-        if stop is None:
-            what = (
-                "policy change" if file.name == POLICY else f"rejection, hold, or revocation of {file.name}"
-            )
+def _check_own_stops(agent: Agent, own: Mapping[str, Path]) -> None:
+    """Raise an error if a stop that the user has signed is not in effect."""
+    for digest, file in own.items():
+        if (stop := find_effect(digest, agent.history)) is None or find_overtaken_veto(agent, [stop]):
             raise UserFacingError(
                 "log.withheld",
-                f"Your last {what} has not taken effect",
+                f"Your {file.read_text(errors='replace')} has not taken effect, or came too late",
                 "If it lacks no signature, tell your colleagues directly. If you no longer want it, run:",
-                cause="stop",
                 command=f"rm {shell_quote(str(file))}",
             )
-        yield stop
 
 
 def _sync(context: CommandContext, end: float, seconds: float) -> None:

@@ -5,54 +5,48 @@ A malicious coordinator could drop a veto and abort its request, abort a revocat
 withhold a signed policy. The log would then contain no unconfirmed stop, and a script would conclude that
 its own stop holds.
 
-The directory ``stops`` has one file for each version, and one for the policy. The file contains the digest of
-the owner's last rejection, hold or revocation request, or policy. The owner's next decision replaces it.
+The directory ``stops`` has one file for each stop. Its name is the hash of the rejection, the hold or
+revocation request, or the policy, and its content is a description. Only the owner deletes such a file. If a
+later decision replaced it, the coordinator could erase a lost veto by having its signer reject a decoy.
 """
 
-from collections.abc import Iterator
 from pathlib import Path
-from typing import Final
 
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import load_ceremony, release_name
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
-from quorumseal.system.files import read_bytes, remove_file, replace_file
+from quorumseal.system.files import replace_file
 from signer_agent.home.home import AgentHome
 
-POLICY: Final = "policy"
-_MAX_FILE_BYTES: Final = 100
 
-
-def remember_stop(home: AgentHome, subject: str, digest: str) -> None:
-    """Record the owner's newest stop of ``subject``, which is ``POLICY`` or ``PRODUCT@VERSION``."""
+def remember_stop(home: AgentHome, digest: str, description: str) -> None:
+    """Record that the owner has signed the rejection, request, or policy with this digest."""
     home.stops_directory.mkdir(exist_ok=True)
-    replace_file(str(home.stops_directory / subject), digest.encode())
+    replace_file(str(home.stops_directory / digest.removeprefix("sha256:")), description.encode())
 
 
 def remember_statement(home: AgentHome, statement: Statement, state: LogState) -> None:
-    """Record a statement that is meant to stop a version. An approval of its release ends the record."""
+    """Record a statement if it is a rejection, or if it requests or approves a hold or revocation."""
     ceremony = state.open_ceremonies.get(statement.request) if isinstance(statement, Decision) else None
-    if not isinstance(request := ceremony.request if ceremony else statement, Request):
-        return
-    if isinstance(statement, Rejection):
-        remember_stop(home, release_name(request), statement.digest)
-    elif not request.action.releases:
-        remember_stop(home, release_name(request), request.digest)
-    elif isinstance(statement, Decision):
-        remove_file(str(home.stops_directory / release_name(request)))
+    if isinstance(request := ceremony.request if ceremony else statement, Request):
+        if isinstance(statement, Rejection):
+            remember_stop(home, statement.digest, f"rejection of {release_name(request)}")
+        elif not request.action.releases:
+            remember_stop(home, request.digest, f"request to {request.action} {release_name(request)}")
 
 
-def list_own_stops(home: AgentHome, history: LogHistory) -> Iterator[tuple[Path, StoredEntry | None]]:
-    """Yield each remembered stop's file, and the entry with which the stop took effect, if it did."""
-    for file in sorted(home.stops_directory.glob("[!.]*")):
-        digest = read_bytes(str(file), _MAX_FILE_BYTES).decode(errors="replace")
-        label = index_keys.policy(digest) if file.name == POLICY else index_keys.statement(digest)
-        stop = next(iter(history.find(label)), None)
-        if (
-            stop is not None and stop.entry.ceremony == digest
-        ):  # A request stops nothing until it is approved.
-            ceremony = load_ceremony(history, digest)
-            stop = ceremony.chain[-1] if ceremony.is_committed else None
-        yield file, stop
+def list_own_stops(home: AgentHome) -> dict[str, Path]:
+    """Return the file of each remembered stop by digest."""
+    return {f"sha256:{file.name}": file for file in sorted(home.stops_directory.glob("[!.]*"))}
+
+
+def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
+    """Return the entry with which a remembered stop took effect, or None if it has not."""
+    for stop in (*history.find(index_keys.policy(digest)), *history.find(index_keys.statement(digest))):
+        if stop.entry.ceremony != digest:
+            return stop
+        if (ceremony := load_ceremony(history, digest)).is_committed:  # A request alone stops nothing.
+            return ceremony.chain[-1]
+    return None

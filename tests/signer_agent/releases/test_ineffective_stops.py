@@ -4,10 +4,11 @@
 import pytest
 
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from signer_agent.signing.statements import now
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, GOOD, approval, subject
+from tests.harness.documents import ARTIFACT, GOOD, HOUR, approval, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log
 
 pytestmark = [pytest.mark.slow, pytest.mark.policy(log=witnessed_log("carol"))]
@@ -24,8 +25,8 @@ def test_a_dropped_veto_is_not_confirmed_after_its_request_is_aborted(people: Cl
 
     refused = people.run("carol", WAIT, exit_code=3)
 
-    assert "Your last rejection, hold, or revocation of widget@1.0 has not taken effect" in refused.text
-    file = people.agent_factory.home("carol").stops_directory / "widget@1.0"
+    assert "Your rejection of widget@1.0 has not taken effect" in refused.text
+    (file,) = people.agent_factory.home("carol").stops_directory.iterdir()
     assert f"rm {file}" in refused.text
     file.unlink()
     people.run("carol", WAIT)
@@ -58,7 +59,7 @@ def test_a_signed_policy_that_is_withheld_is_not_confirmed(
     name = people.run("alice", "policy edit --renew --yes --json").json["proposal"]
     people.run("bob", f"policy sign {name} --yes", exit_code=3)
     for signer in "alice", "bob":
-        assert "Your last policy change has not taken effect" in people.run(signer, WAIT, exit_code=3).text
+        assert "Your policy change of" in people.run(signer, WAIT, exit_code=3).text
 
 
 def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(people: CliOrg) -> None:
@@ -74,11 +75,51 @@ def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(pe
         org.force("abort", {"ending": "rejected"}, decoy)
 
     people.link.take = commit_the_other_request_first
-    for command in f"{VETO} --request {decoy.digest}", WAIT:
-        shown = people.run("carol", command, exit_code=3).text
+    for name, command in ("carol", f"{VETO} --request {decoy.digest}"), ("bob", WAIT):
+        shown = people.run(name, command, exit_code=3).text
         assert "Confirmed" not in shown
         assert "Too late: another request has already approved widget 1.0." in shown
         assert "quorumseal hold widget@1.0 --reason TEXT" in shown
+    for command in "show widget@1.0 --json", "list --json":
+        assert people.run("carol", command).json["confirmed"] is False
+    org.reject(org.submit_request(version="3.0"), "carol")
+    assert "came too late" in people.run("carol", WAIT, exit_code=3).text
+
+
+@pytest.mark.parametrize("version", ["1.0", "v1.0"])
+def test_a_veto_is_too_late_even_if_the_log_shows_no_cosignature_for_the_release(
+    people: CliOrg, version: str
+) -> None:
+    people.org.release(witness="", expires=people.org.now + HOUR, notes=None)
+    people.org.wait(2 * HOUR)
+    people.org.submit_request(version=version, artifacts=(subject(),))
+    shown = people.run("carol", VETO.replace("1.0", version), exit_code=3).text
+    assert "Too late: another request has already approved widget 1.0." in shown
+
+
+def test_rejecting_a_decoy_does_not_erase_a_dropped_veto(people: CliOrg) -> None:
+    request = people.org.submit_request()
+    people.link.take = lambda _: None
+    people.run("carol", VETO, exit_code=3)
+    people.org.force("abort", {"ending": "expired"}, request)
+    people.link.take = people.link.take_now
+    people.org.submit_request(action="break-glass")
+    people.run("carol", VETO)
+    assert "has not taken effect" in people.run("carol", WAIT, exit_code=3).text
+
+
+def test_wait_keeps_waiting_while_a_revocation_collects_its_approvals(people: CliOrg) -> None:
+    people.org.release(witness="carol")
+    revocation = people.org.submit_request(action="revoke")
+    people.run("carol", "approve widget@1.0 --yes")
+
+    def approve_meanwhile(page: LogPage) -> LogPage:
+        if "wait" in people.link.calls and revocation.digest in people.org.state.open_ceremonies:
+            people.org.approve(revocation, "alice")
+        return page
+
+    people.link.calls, people.link.change_page = [], approve_meanwhile
+    assert "Confirmed." in people.run("carol", "wait --confirmed --timeout 60").text
 
 
 def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_valid(people: CliOrg) -> None:
