@@ -8,6 +8,7 @@ from pathlib import Path
 from coordinator.log.head import load_head
 from coordinator.log.recovery import read_marks
 from coordinator.membership.operator_changes import put_drafted
+from coordinator.membership.store import StoredProposal, load_membership, remove
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage
 from quorumseal.cli.prompts import read_passphrase
@@ -57,7 +58,10 @@ def propose_log(storage: Storage, key: Key, *, origin: str) -> Proposal:
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:
             raise QuorumsealError("coordinator.not_set_up")
-        discarded, blocked = read_marks(transaction, head)
+        discarded, blocked = read_marks(transaction, head.state)
+        if origin != head.state.policy.log.origin:  # The old coordinator may have planted a rival proposal.
+            for name in load_membership(transaction).proposals:
+                remove(transaction, StoredProposal, name)
         proposal = draft_log_change(
             head.state,
             transaction,

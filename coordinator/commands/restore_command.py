@@ -68,11 +68,11 @@ ABOUT: Final = """\
 Restore the log from a backup, or from a log export that any member can make
 with "quorumseal fetch --log FILE".
 
-The command replays the entries of every FILE and of the database, and keeps the
-history that has all of them. If no history does, it changes nothing, and lists
-what differs. With a backup, the database is moved aside and replaced, so stop
-the coordinator first. With --database, the log is restored to that database,
-and the settings are updated to use it.
+The command replays the entries of every FILE and of the database, and keeps
+the history that has all of them. If no history does, it changes nothing, and
+lists what differs. With a backup, the database is moved aside and replaced, so
+stop the coordinator first. With --database, the log is restored to that
+database, and the settings are updated to use it.
 
 A restored database is read-only until every witness has confirmed that it has
 no newer entries. Without FILE, this command lists the witnesses that have not

@@ -16,7 +16,7 @@ Otherwise, an operator who repeats the command, for example with one more export
 """
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import datetime
 from functools import partial
@@ -36,10 +36,12 @@ from quorumseal.frozen import Frozen
 from quorumseal.messages.discards import loss_texts
 from quorumseal.replay.discards import History, Loss, find_losses
 from quorumseal.replay.key_blocks import listed_keys
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.policy_lookup import all_logs, find_first_position
 from quorumseal.rpc.transfer_files import Item, read_transfer_file
 from quorumseal.rpc.transport import LogPage
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.policy_settings import check_release_name
+from quorumseal.statements.policy_settings import blocks_of, discarded_of
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -47,7 +49,7 @@ DATABASE: Final = Path("database")
 """The name by which messages and ``--discard`` refer to the current database."""
 _NEW_DATABASE: Final = Path("new-database")
 _DISCARDED: Final = "discarded"
-"""The key-value kind of the marks. Each name is a version or a key ID, and each value is a log's origin."""
+"""The key-value kind of the marks, which maps a version or a key ID to the origin of the kept log."""
 _DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.unusable")
 
 
@@ -125,7 +127,13 @@ def rebuild_database(
                 items = (item for source in sources if source.storage is not target for item in source.read())
                 attachments = (item for item in items if isinstance(item, Attachment))
                 head = import_log(target, chain(read_database(winner.storage), attachments), at=at)
-                _store_marks(target, head, losses, (*kept, *related))
+                marks = {name for loss in losses for name in (loss.release, *loss.keys) if name}
+                for source in (source for branch in (*kept, *related) for source in branch.sources):
+                    if source.storage and source.name in databases:  # A backup's editor could plant marks.
+                        marks.update(*_read_pending_marks(source.storage))
+                with target.writing() as writer:
+                    for name in marks:
+                        writer.kv_put(_DISCARDED, name, head.state.policy.log.origin.encode())
             elif discarded:
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
@@ -145,24 +153,22 @@ def rebuild_database(
     return RestoreResult(head=head, former=former, is_former_damaged=is_damaged, losses=losses)
 
 
-def read_marks(transaction: Transaction, head: LogHead) -> tuple[frozenset[str], frozenset[str]]:
-    """Return the versions and the IDs of the blocked keys that were discarded from the current log."""
-    origin = head.state.policy.log.origin.encode()
-    marks = {name for name, log in transaction.kv_items(_DISCARDED).items() if log == origin}
-    keys = listed_keys(head.state.policy, head.state.root)
-    return frozenset(check_release_name(name) for name in marks if "@" in name), keys & marks
+def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the discarded versions and the IDs of the discarded blocks that no new log has listed yet."""
+    listed = [
+        (log.position, discarded_of(log.policy) | blocks_of(log.policy)) for log in all_logs(transaction)
+    ]
+    marks = set[str]()
+    for name, origin in transaction.kv_items(_DISCARDED).items():
+        first = find_first_position(transaction, origin.decode())
+        if first is None or not any(position > first and name in names for position, names in listed):
+            marks.add(name)
+    return frozenset(name for name in marks if "@" in name), listed_keys(state.policy, state.root) & marks
 
 
-def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], branches: Iterable[_Branch]) -> None:
-    """Store the versions and keys in ``losses``, and those that the sources have from an earlier attempt."""
-    marks = {name for loss in losses for name in (loss.release, *loss.keys) if name}
-    for branch in branches:
-        for storage in filter(None, (source.storage for source in branch.sources)):
-            with storage.reading() as reader:
-                marks.update(*read_marks(reader, _find_head(branch.storage) or head))
-    with target.writing() as writer:
-        for name in marks:
-            writer.kv_put(_DISCARDED, name, head.state.policy.log.origin.encode())
+def _read_pending_marks(storage: Storage) -> tuple[frozenset[str], ...]:
+    with storage.reading() as reader:
+        return read_marks(reader, head.state) if (head := load_head(reader)) else ()
 
 
 class _Replayer:

@@ -72,9 +72,11 @@ def _move_tables_aside(connection: Connection) -> str | None:
 
 def read_rows(connection: Connection, table: Table) -> Iterator[Sequence[Row[Any]]]:
     """Yield a table's rows in batches, except for the keys among the key-value items."""
-    query = select(table).where(papers.c.kind != f"service {SECRETS}") if table is papers else select(table)
     batch_size = _ATTACHMENTS_PER_READ if table is attachments else _ROWS_PER_READ
-    return connection.execute(query.execution_options(yield_per=batch_size)).partitions()
+    for rows in connection.execute(select(table).execution_options(yield_per=batch_size)).partitions():
+        # This is not left to SQL, because an edited backup can have a view that changes while it is read.
+        if wanted := [row for row in rows if table is not papers or row.kind != f"service {SECRETS}"]:
+            yield wanted
 
 
 def _checksum(rows: Sequence[Row[Any]]) -> int:

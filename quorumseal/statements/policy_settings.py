@@ -65,13 +65,12 @@ PUBLISHERS: Final = "publishers"
 Confirmation: TypeAlias = Annotated[bytes, hex_format(64)]
 
 
-def check_release_name(text: str) -> str:
-    """Validate and return a name of the form ``PRODUCT@VERSION``."""
+def _check_release_name(text: str) -> str:
     product, _, version = text.partition("@")
     return f"{check_name(product)}@{check_version(version)}"
 
 
-ReleaseName: TypeAlias = Annotated[str, text_format(check_release_name)]
+ReleaseName: TypeAlias = Annotated[str, text_format(_check_release_name)]
 
 
 class AgentKey(JsonObject):

@@ -128,6 +128,12 @@ def _sign_new_log(agent: Agent, options: Options) -> int | None:
     new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
     if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
         return None
+    if len({proposal.policy.digest for proposal in new_logs}) > 1:
+        reason = "Nothing was signed, because several new logs are proposed, and one may be an attacker's"
+        next_step = "Ask the operator which log key is genuine, and sign that proposal by name. To list them:"
+        raise UserFacingError(
+            "proposal.needs_review", reason, next_step, command=agent.home.command("policy show")
+        )
     if options.code is not None:
         check_code_of_policy(options.code, new_logs[0].policy)
     if options.yes:  # A code is no substitute for a name, because the operator may have supplied it.

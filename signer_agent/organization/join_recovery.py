@@ -6,8 +6,8 @@ coordinator could stage a recovery to get rid of a veto, or to make a witness co
 
 1. The agent moves only to a history that a new log has sealed, or that a proposal for a new log would seal.
 2. Its owner sees everything that is lost, and must type "yes".
-3. Until the new log starts, the agent signs only a proposal for a new log. The coordinator can draft such a
-   proposal by itself, and so gains nothing from the move without the administrators.
+3. The agent never again signs in a log that it has left, except for the proposal of a new log. The
+   coordinator can draft such a proposal by itself, and so gains nothing without the administrators.
 4. To discard a policy, the owner must also give a colleague's verification code, as when joining for the
    first time. Otherwise, a retired root could start a new log from its last policy.
 """
@@ -93,7 +93,9 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
         with home.running(next_step="Stop it, run this command again, and then start it again."):
             if losses or is_anew:
                 _confirm(agent, screen, losses, restored, proposed, yes=yes)
-            archive = _move(agent, old, restored, closed=new.policy.log.origin if proposed else "")
+            archive = _move(
+                agent, old, restored, closed=origins | ({new.policy.log.origin} if proposed else set())
+            )
     for loss in losses:
         if loss.rejection and loss.signer == agent.settings.name:
             agent.outbox.add(loss.rejection, ())
@@ -129,7 +131,7 @@ def _confirm(
         )
 
 
-def _move(agent: Agent, old: LogState | None, restored: Replica, *, closed: str) -> str:
+def _move(agent: Agent, old: LogState | None, restored: Replica, *, closed: set[str]) -> str:
     """Archive the replica and ``cosigned``, replace the replica's history, and return the archive's path."""
     home = agent.home
     archive = mkdtemp(prefix="discarded-", dir=home.directory)
@@ -138,9 +140,8 @@ def _move(agent: Agent, old: LogState | None, restored: Replica, *, closed: str)
         if agent.replica.state is not old:
             reason = "Nothing was changed, because another command has updated your copy of the log"
             raise UserFacingError("home.busy", reason, "Run this command again.")
-        # The log is closed first, so that a crash never leaves the agent free to cosign a second history.
-        if closed:
-            replace_file(str(home.closed_log_file), closed.encode())
+        # The logs are closed first, so that a crash never leaves the agent free to cosign a second history.
+        replace_file(str(home.closed_logs_file), "\n".join(sorted(closed | home.read_closed_logs())).encode())
         with suppress(FileNotFoundError):
             home.cosigned_file.rename(Path(archive, home.cosigned_file.name))
     # If the replica is deleted before the next cosignature, the agent must still stay on this history.

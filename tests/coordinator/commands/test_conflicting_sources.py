@@ -265,6 +265,29 @@ def test_repeating_a_recovery_keeps_what_the_first_attempt_discarded(source: str
         assert "key blocks, for dan." in shown
 
 
+def test_marks_last_until_a_new_log_lists_them() -> None:
+    org = set_up_with_log()
+    kept = branch_of(org)
+    org.release(action="revoke")
+    run_operator_command(f"coordinator restore {export(org, 'alice')}")
+    kept.force("note")
+    command = "coordinator restore carol --no-status --new-log"
+    run_operator_command(
+        f"coordinator restore {export(kept, 'carol')} --no-status --new-log --discard database"
+    )
+
+    kept.change(log=witnessed_log(origin="log.acme.example/2"))
+    export(kept, "carol")
+    run_operator_command(command)
+    assert discarded_of(proposed_policy()) == {"widget@1.0"}
+
+    notes = replace(kept.settings, discarded=frozenset({"widget@1.0"})).to_json()
+    kept.change(log=witnessed_log(origin="log.acme.example/3"), notes=notes)
+    export(kept, "carol")
+    run_operator_command(command)
+    assert not discarded_of(proposed_policy())
+
+
 def test_a_recovery_that_fails_after_replacing_the_database_forgets_nothing() -> None:
     org = split_with_revocation_and_block()
     Path("status.json").write_bytes(org.status_file())
@@ -284,12 +307,15 @@ def test_a_restore_into_another_database_loses_nothing_that_the_configured_one_h
     assert (Path(settings().database).name, stored_state().blocked) == ("other.db", org.state.blocked)
 
 
-def test_a_proposal_that_was_planted_in_a_backup_is_not_restored() -> None:
+@pytest.mark.parametrize("is_in_backup", [False, True])
+def test_a_planted_proposal_is_not_offered_after_a_recovery(is_in_backup: bool) -> None:
     org = set_up_with_log()
     planted = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("mallory"), at=org.now)
     run_operator_command("coordinator backup night")
-    lose_database()
-    with closing(Storage("night", "acme")) as backup, backup.writing() as writer:
+    if is_in_backup:
+        lose_database()
+    database = "night" if is_in_backup else settings().database
+    with closing(Storage(database, "acme")) as storage, storage.writing() as writer:
         put(writer, planted.policy.digest, StoredProposal(proposal=planted, at=org.now, accounts=("alice",)))
     run_operator_command("coordinator restore night --new-log --no-status")
     assert proposed_policy().log.key != key("mallory")
@@ -323,12 +349,32 @@ def answer_for_the_witnesses(backup: sqlite3.Connection) -> None:
         )
 
 
+def plant_mark(backup: sqlite3.Connection) -> None:
+    backup.execute("INSERT INTO papers VALUES ('discarded', 'widget@6.6', ?)", [b"log.acme.example/1"])
+
+
+def plant_link_key_with_a_view(backup: sqlite3.Connection) -> None:
+    kind = "CASE WHEN random() > 0 THEN 'service secrets' ELSE 'other' END"
+    backup.execute("DROP TABLE papers")
+    backup.execute(
+        f"CREATE VIEW papers (kind, name, data) AS SELECT {kind}, 'passkey links', zeroblob(32) FROM labels"  # noqa: S608
+    )
+
+
 def plant_link_key(backup: sqlite3.Connection) -> None:
     backup.execute("INSERT INTO papers VALUES ('service secrets', 'passkey links', ?)", [bytes(32)])
 
 
 @pytest.mark.parametrize(
-    "edit", [end_blocks_in_snapshot, hide_revocation_in_index, answer_for_the_witnesses, plant_link_key]
+    "edit",
+    [
+        end_blocks_in_snapshot,
+        hide_revocation_in_index,
+        answer_for_the_witnesses,
+        plant_mark,
+        plant_link_key,
+        plant_link_key_with_a_view,
+    ],
 )
 def test_an_edit_of_what_a_backup_derives_from_its_log_has_no_effect(
     edit: Callable[[sqlite3.Connection], None],
@@ -347,6 +393,6 @@ def test_an_edit_of_what_a_backup_derives_from_its_log_has_no_effect(
     assert stored_state().blocked == org.state.blocked
     with closing(Storage(settings().database, "acme")) as storage, storage.reading() as reader:
         assert len(reader.find(index_keys.revocations("widget"))) == 1
-        assert not any(map(reader.kv_items, (ANSWERED, EXCUSED, "service secrets")))
+        assert not any(map(reader.kv_items, (ANSWERED, EXCUSED, "service secrets", "discarded")))
     assert restored["awaited"] == ["alice", "bob", "carol"]
     assert not [*DIRECTORY.glob(".restore-*")]

@@ -240,6 +240,39 @@ def test_a_witness_that_joins_anew_does_not_confirm_a_veto_after_cosigning_the_r
     ]
 
 
+def test_an_agent_that_was_moved_back_to_an_earlier_log_never_cosigns_the_later_log_again(
+    people: CliOrg,
+) -> None:
+    released = people.org
+    code, first_log = people.run("carol", "join --json").json["code"], branch_of(released)
+    start_new_log(people, propose_new_log(people, released))
+    finished, asked = people.link.finished, released.submit_request()
+    vetoed = branch_of(released)
+    released.approve(asked, "alice dan")
+    show(people, released, "alice")
+    people.link.org, people.link.finished = first_log, []
+    people.link.proposals = [
+        draft_log_change(first_log.state, first_log.store, origin="acme/3", log_key=key("log/3"), at=now())
+    ]
+    people.run("alice", f"join --code '{code}'", "yes", "", exit_code=None)
+    assert people.agent_factory.open("alice").state.first == 0
+
+    people.link.org, people.link.finished, people.link.proposals = vetoed, finished, []
+    vetoed.reject(asked, "carol")
+    cosigned = len(people.link.cosigned)
+    assert code_of(people.agent_factory.open("alice").sync) == "log.seal closed"
+    assert len(people.link.cosigned) == cosigned
+
+
+def test_join_signs_neither_of_two_rival_new_logs(people: CliOrg) -> None:
+    kept = split_with_veto(people)
+    genuine = propose_new_log(people, kept)
+    rival = draft_log_change(kept.state, kept.store, origin="acme/3", log_key=key("mallory"), at=now())
+    people.link.proposals = [rival, genuine]
+    assert "several new logs are proposed" in people.run("carol", "join", "yes", exit_code=3).text
+    assert people.link.proposals == [rival, genuine]
+
+
 def test_an_agent_that_alone_saw_a_block_is_shown_the_block_and_continues_in_its_home(people: CliOrg) -> None:
     kept = branch_of(people.org)
     people.org.block("rita", "rita")
