@@ -21,7 +21,7 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
     "ten_years": ("--help", "", "(default: 2.5)"),  # A separate test runs this script and the next.
-    "ten_years_commands": ("--help", "", "log"),
+    "ten_years_commands": ("--help", "", "new agent"),
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
 }
 

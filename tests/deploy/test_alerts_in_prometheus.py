@@ -210,10 +210,11 @@ def the_webhook_receiver_stops(site: AlertHarness) -> Iterator[str]:
 def years_of_releases_fill_the_status_file(site: AlertHarness) -> Iterator[str]:
     """The releases are synthetic outcomes that a new log inherits. The size limit is the real one."""
     site.targets = [create_with_required_status(site.team)]
+    site.team.release("1.0")
     site.team.stop()
     site.team.serve()
     site.watch()
-    grow_status_file(site.team, STATUS_WARNING_BYTES + MIB // 10)
+    grow_status_file(site.team, STATUS_WARNING_BYTES + MIB // 10, repeated="1.0")
     yield "The status file has reached 2.6 MiB"
 
 

@@ -196,7 +196,10 @@ class GrpcOrg(ExitStack):
         """Return a signed proposal for the next policy without submitting it."""
         state = self.state
         policy = replace(state.policy, history=state.policy.lineage, seen=state.witness_state.head)
-        return proposal_of(replace(policy, **changes), None, by, state)
+        policy = replace(policy, **changes)
+        if policy.log.origin != state.policy.log.origin:
+            policy = replace(policy, notes={**(policy.notes or {}), "seal": state.seal})
+        return proposal_of(policy, None, by, state)
 
 
 def token_of(name: str, *, organization: str = "acme", at: datetime | None = None) -> tuple[tuple[str, str]]:

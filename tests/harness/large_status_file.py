@@ -14,7 +14,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.keys.key_loader import unlock_key
-from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.replay import index_keys
 from quorumseal.replay.log_state import outcomes_of
 from quorumseal.rules.proposals import Proposal, sign_proposal
 from quorumseal.statements.size_limits import RELEASE_BYTES, policy_bytes
@@ -40,17 +40,19 @@ def create_with_required_status(team: ProcessOrg) -> str:
     return metrics
 
 
-def grow_status_file(team: ProcessOrg, status_bytes: int) -> None:
-    """Start a log that inherits as many additional releases as fit in a status file of this size."""
+def grow_status_file(team: ProcessOrg, status_bytes: int, repeated: str) -> None:
+    """Start a log that inherits the release of one version as often as fits in a status file of this size."""
 
     def adopt(batch: Batch) -> None:
         state = batch.state_machine.state
         assert state is not None
         log = replace(state.policy.log, origin=f"acme/log/{status_bytes}")
-        policy = replace(state.policy, history=state.policy.lineage, log=log)
+        notes = {**(state.policy.notes or {}), "seal": state.seal}
+        policy = replace(state.policy, history=state.policy.lineage, log=log, notes=notes)
         used = policy_bytes(state.signed.roots, state.root, write_payload(policy), policy)
         numbers = range((status_bytes - used - state.outcome_bytes) // RELEASE_BYTES)
-        added = (Outcome(commit=digest_of(b"%d %d" % (status_bytes, number))) for number in numbers)
+        (commit,) = batch.transaction.find(index_keys.released("widget", repeated))
+        added = (Outcome(commit=commit.entry.digest) for _ in numbers)
         inherited = (*outcomes_of(state, batch.transaction), *added)
         policy = replace(policy, seen=heads_of(inherited)[-1])
         proposal = Proposal(policy_payload=write_payload(policy), inherited=inherited)

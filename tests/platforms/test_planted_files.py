@@ -36,10 +36,14 @@ def test_saved_evidence_is_never_a_shortcut_or_a_program(name: str, tmp_path: Pa
 def test_a_coordinator_cannot_add_a_sidecar_file_with_a_name_of_its_choice(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    files = {f"signatures/{name}": b"evil", f"timestamps/{name}": b"evil", "signatures/SHA256SUMS": b""}
+    files = {
+        f"signatures/{name}": b"evil",
+        f"timestamps/{name}": b"evil",
+        "signatures/raw-signatures.json": b"",
+    }
     monkeypatch.setattr(GrpcTransport, "_call", lambda *_: wire.GetBundleResponse(sidecar_files=files))
     published = GrpcTransport.__new__(GrpcTransport).get_published(None)
-    assert published.beside == (("signatures/SHA256SUMS", b""),)
+    assert published.beside == (("signatures/raw-signatures.json", b""),)
 
 
 def test_a_key_file_still_opens_while_another_user_impersonates_the_ssh_agent(

@@ -17,10 +17,9 @@ from coordinator.membership.operator_changes import put_drafted, store_bootstrap
 from coordinator.membership.store import StoredProposal, load_membership, put
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
-from quorumseal.kernel.entries import Outcome, heads_of, read_body, read_entry
+from quorumseal.kernel.entries import EntryType, Outcome, heads_of, read_body, read_entry
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.policy.bootstrap import suggest_policy_file
-from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rpc.transport import Transport
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
 from quorumseal.statements.size_limits import MAX_STATUS_BYTES_FOR_POLICY, RELEASE_BYTES
@@ -230,8 +229,15 @@ def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_sta
 
 
 @pytest.mark.slow
+def release_outcome(grpc_org: GrpcOrg) -> Outcome:
+    """Release a version, and return the outcome that a new log can inherit."""
+    grpc_org.approve(grpc_org.submit_request("1.0"))
+    entries = map(read_entry, grpc_org.link("alice").read_log(None, 0).entries)
+    return next(Outcome(commit=entry.digest) for entry in entries if entry.type is EntryType.COMMIT)
+
+
 def test_a_caller_has_only_one_proposal_that_inherits_outcomes(grpc_org: GrpcOrg) -> None:
-    inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(2))
+    inherited = (release_outcome(grpc_org),)
     ordinary, alice = grpc_org.propose("alice", expires=now() + 9 * DAY), grpc_org.link("alice")
     alice.put_proposal(ordinary)
     for origin in ("acme/2", "acme/3"):
@@ -244,8 +250,10 @@ def test_a_caller_has_only_one_proposal_that_inherits_outcomes(grpc_org: GrpcOrg
 def test_a_new_log_that_inherits_a_full_status_file_passes_through_the_api_and_the_database(
     grpc_org: GrpcOrg,
 ) -> None:
-    count = (MAX_STATUS_BYTES_FOR_POLICY - grpc_org.state.status_bytes - 1024) // RELEASE_BYTES
-    inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(count))
+    outcome = release_outcome(grpc_org)
+    inherited = (outcome,) * (
+        (MAX_STATUS_BYTES_FOR_POLICY - grpc_org.state.status_bytes - 1024) // RELEASE_BYTES
+    )
     changes: dict[str, Any] = {"log": witnessed_log(origin="acme/2"), "seen": heads_of(inherited)[-1]}
     grpc_org.link("alice").put_proposal(replace(grpc_org.propose("alice", **changes), inherited=inherited))
     (pending,) = grpc_org.link("bob").get_pending().proposals

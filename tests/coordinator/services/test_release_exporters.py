@@ -44,7 +44,7 @@ class ExporterHarness:
         )
 
     def _make(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
-        files = {"SHA256SUMS.sig": self.key.encode()}
+        files = {"raw-signatures.json": self.key.encode()}
         if ceremony_state.release in self.failing:
             self.host.put_beside(
                 "signatures", ceremony_state.release, files
@@ -89,7 +89,7 @@ def test_exported_files_appear_once_a_release_is_witnessed_and_are_removed_on_re
     site.work()
     assert site.directories() == {"widget@1.0.signatures", "widget@2.0.signatures"}
     published = site.org.link("dan").get_published(first.digest)
-    assert published.beside == (("signatures/SHA256SUMS.sig", b"first"),)
+    assert published.beside == (("signatures/raw-signatures.json", b"first"),)
 
     site.revoke("1.0", first)
     assert site.host.published(first.digest).beside == ()  # The exporter has not run yet.
@@ -120,7 +120,7 @@ def test_a_failed_export_is_retried_with_the_current_key(site: ExporterHarness) 
     site.work()
     site.failing, site.key = set(), "second"
     site.work()
-    assert (site.web / "widget@1.0.signatures" / "SHA256SUMS.sig").read_text() == "second"
+    assert (site.web / "widget@1.0.signatures" / "raw-signatures.json").read_text() == "second"
 
 
 def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(

@@ -3,6 +3,7 @@
 
 import logging
 from contextlib import closing
+from datetime import timedelta
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -14,7 +15,6 @@ from coordinator.storage.storage import Storage
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
 from tests.harness.database_org import DatabaseOrg, refuses
-from tests.harness.documents import sign
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import secret
 from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
@@ -27,7 +27,7 @@ def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(db_org: D
     proposal = db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
 
     def append_and_begin(batch: Batch) -> None:
-        batch.state_machine.submit(sign(db_org.draft(), "rita"))
+        batch.state_machine.refresh_status(timedelta(0))
         batch.state_machine.adopt_policy(proposal)
 
     with pytest.raises(ValueError, match="starts a new log"):

@@ -13,6 +13,7 @@ from coordinator.writer.batch import Batch
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
 from quorumseal.statements.attachments import Attachment
+from tests.harness.agents import branch_of
 from tests.harness.database_org import DatabaseOrg, refuses
 from tests.harness.documents import DAY, sign
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
@@ -205,7 +206,9 @@ def test_a_log_whose_key_is_lost_is_read_only_until_a_new_log_starts(db_org: Dat
 
 
 def test_one_batch_may_end_a_log_and_begin_the_next(db_org: DatabaseOrg) -> None:
-    asked, proposal = db_org.draft(), db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
+    asked, after_request = db_org.draft(), branch_of(db_org)
+    InMemoryOrg.submit(after_request, sign(asked, "rita"))
+    proposal = after_request.propose(log=witnessed_log(origin="log.acme.example/2"))
     with one_batch(db_org):
         last_of_old = send(db_org, asked)
         first_of_new = db_org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal))

@@ -54,7 +54,7 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
             team.release(version)
 
         # There is room for one more release. Its commit ends the other open request.
-        grow_status_file(team, 5 * MIB - RELEASE_BYTES)
+        grow_status_file(team, 5 * MIB - RELEASE_BYTES, repeated="3")
         assert health(metrics) == (200, ["status.large"])
         assert "room for only 1 more" in team.run("alice", "policy show").text
         team.run("alice", f"request widget@5 {team.build('5')} --yes")
@@ -69,7 +69,7 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         assert 4.9 * MIB < status.stat().st_size <= 5 * MIB
 
         # Revocations are refused too. The status file is still readable, but health and doctor fail.
-        grow_status_file(team, 7 * MIB)
+        grow_status_file(team, 7 * MIB, repeated="3")
         assert (
             team.run("alice", "revoke widget@2 --reason Bad --yes", exit_code=3).code_and_cause
             == "status.full request"

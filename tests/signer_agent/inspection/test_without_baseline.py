@@ -186,7 +186,7 @@ def test_a_source_archive_with_a_package_json_is_not_taken_for_an_npm_package(tm
         ("approval withheld", False),
         ("canceled", False),
         ("another product", True),
-        ("new log", False),
+        ("new log", True),
     ],
 )
 def test_a_release_counts_as_the_first_only_if_the_product_was_never_released(
@@ -203,7 +203,7 @@ def test_a_release_counts_as_the_first_only_if_the_product_was_never_released(
         org.approve(org.submit_request(), "bob")
     if history in ("another product", "new log"):
         org.release(product="gadget")
-    if history == "new log":  # An inherited outcome does not say which product it belongs to.
+    if history == "new log":
         people.link.start_new_log()
     people.build(wheel := zipped(WHEEL), WHEEL_NAME)
     org.submit_request(version="1.1", artifacts=(subject(WHEEL_NAME, wheel),))

@@ -177,12 +177,12 @@ def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
 
 
 def test_a_phone_can_approve_a_request_that_lists_a_veto(acme: PhoneRelay, phone: PhoneBrowser) -> None:
-    vetoed = acme.submit_request(version="9.0")
+    vetoed = acme.submit_request()
     phone.open(vetoed)
     phone.tap("Reject…", "Your rejection ends the request")
     phone.write("No.")
     phone.tap("Reject", "You sent your rejection")
-    asked = acme.approve(acme.submit_request(version="9.0"), "alice bob")
+    asked = acme.approve(acme.submit_request(version=vetoed.version), "alice bob")
     assert "vetoes" in (asked.notes or {})
     phone.open(asked)
     phone.tap("Approve", "Approved, waiting for a witness")
