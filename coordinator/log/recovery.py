@@ -27,9 +27,9 @@ from typing import Final
 from coordinator.log.backup import is_backup, open_backup, replace_database, temporary_directory
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import import_log, read_database, read_entries
-from coordinator.membership.store import StoredProposal
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
+from coordinator.storage.tables import PROPOSALS
 from coordinator.storage.transaction import Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
@@ -145,7 +145,7 @@ def rebuild_database(
             # The newest source comes last, so that an old backup cannot bring back a withdrawn invitation.
             for source in sorted(sources, key=lambda source: (source.size, source.name == DATABASE)):
                 # A backup's editor could plant a proposal for a new log, which administrators might sign.
-                omitted = (_DISCARDED, *([] if source.name in databases else [StoredProposal.KIND]))
+                omitted = (_DISCARDED, *([] if source.name in databases else [PROPOSALS]))
                 if source.storage is not None:
                     copy_key_values(source.storage.engines, target.engines, omitted)
         former = replace_database(database, Path(str(target.engines.file)))

@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import ClassVar, Final, TypeVar
 
 from coordinator.storage.storage import Transaction
+from coordinator.storage.tables import PROPOSALS
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.signers import MAX_SIGNERS, Key
@@ -71,7 +72,7 @@ class EnrollmentCredential(MembershipItem):
 class StoredProposal(MembershipItem):
     """A pending policy proposal, stored under the digest of its policy."""
 
-    KIND = "proposal"
+    KIND = PROPOSALS
 
     proposal: Proposal
     at: datetime

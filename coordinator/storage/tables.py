@@ -83,6 +83,8 @@ papers: Final = Table(
     Column("name", Text, primary_key=True),
     Column("data", LargeBinary, nullable=False),
 )
+PROPOSALS: Final = "proposal"
+"""The key-value kind of pending policy proposals, which are never restored from a backup."""
 SECRETS: Final = "secrets"
 """The service name under which keys are stored. Its key-value items never leave or enter a database."""
 
