@@ -9,7 +9,8 @@ with the same rules that agents use. An edited snapshot or index in a backup the
 2. The history that has every effective entry of the others wins. If there is none, nothing changes, because
    only a person may discard anything (see ``quorumseal.replay.discards``).
 3. If the current database is a prefix of that history, the missing entries are appended, which works while a
-   coordinator runs. Otherwise, or if there is a backup, the database is moved aside and replaced.
+   coordinator runs. Otherwise, or if a source is a backup or is discarded, the database is moved aside and
+   replaced.
 
 The versions and key blocks of a discarded history are stored in the restored database until a new log starts.
 Otherwise, an operator who repeats the command, for example with one more export, would drop them unnoticed.
@@ -121,19 +122,14 @@ def rebuild_database(
             losses = tuple(loss for other in related for loss in _find_losses(other, winner))
             sources = [*{source.name: source for branch in kept for source in branch.sources}.values()]
             current = next((source.storage for source in winner.sources if source.name == own), None)
-            target = winner.storage if current is None or any(map(is_backup, files)) else current
+            target = winner.storage if current is None or discarded or any(map(is_backup, files)) else current
             if head := _find_head(winner.storage):
                 check_head(head)
                 items = (item for source in sources if source.storage is not target for item in source.read())
                 attachments = (item for item in items if isinstance(item, Attachment))
                 head = import_log(target, chain(read_database(winner.storage), attachments), at=at)
-                marks = {name for loss in losses for name in (loss.release, *loss.keys) if name}
-                for source in (source for branch in (*kept, *related) for source in branch.sources):
-                    if source.storage and source.name in databases:  # A backup's editor could plant marks.
-                        marks.update(*_read_pending_marks(source.storage))
-                with target.writing() as writer:
-                    for name in marks:
-                        writer.kv_put(_DISCARDED, name, head.state.policy.log.origin.encode())
+                related_sources = [source for branch in (*kept, *related) for source in branch.sources]
+                _store_marks(target, head, losses, related_sources, is_discarding=bool(discarded))
             elif discarded:
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
@@ -160,15 +156,32 @@ def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str
     ]
     marks = set[str]()
     for name, origin in transaction.kv_items(_DISCARDED).items():
-        first = find_first_position(transaction, origin.decode())
+        first = find_first_position(transaction, origin.decode(errors="replace"))
         if first is None or not any(position > first and name in names for position, names in listed):
             marks.add(name)
     return frozenset(name for name in marks if "@" in name), listed_keys(state.policy, state.root) & marks
 
 
-def _read_pending_marks(storage: Storage) -> tuple[frozenset[str], ...]:
-    with storage.reading() as reader:
-        return read_marks(reader, head.state) if (head := load_head(reader)) else ()
+def _store_marks(
+    target: Storage, head: LogHead, losses: Sequence[Loss], sources: Sequence[_Source], *, is_discarding: bool
+) -> None:
+    """Store the versions and keys in ``losses``, and those that a database has from an earlier attempt.
+
+    A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
+    """
+    marks, in_backups = {name for loss in losses for name in (loss.release, *loss.keys) if name}, set[str]()
+    for source in sources:
+        if source.storage is not None:
+            with source.storage.reading() as reader:
+                is_database = source.name in (DATABASE, _NEW_DATABASE)
+                (marks if is_database else in_backups).update(*read_marks(reader, head.state))
+    if in_backups - marks and not is_discarding:
+        reason = "Nothing was changed, because a backup was made while a recovery was discarding a history"
+        next_step = "Name that history's files with --new-log and --discard again, or use another backup."
+        raise UserFacingError("backup.unusable", reason, next_step)
+    with target.writing() as writer:
+        for name in marks:
+            writer.kv_put(_DISCARDED, name, head.state.policy.log.origin.encode())
 
 
 class _Replayer:

@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from coordinator.log.head import LogHead, load_head
+from coordinator.log.recovery import read_marks
 from coordinator.membership.enrollments import enroll, retire_credentials, store_sponsored_invitations
 from coordinator.membership.members import Caller, MemberDirectory
 from coordinator.membership.store import (
@@ -46,6 +47,7 @@ from quorumseal.rules.proposals import (
     open_enrollment,
 )
 from quorumseal.rules.state_machine import CoordinatorStateMachine
+from quorumseal.statements.policy_settings import blocks_of, discarded_of
 
 MAX_PROPOSALS_PER_CALLER: Final = 3
 """The per-caller limit. Exceeding it evicts the caller's oldest proposal, unless others also sent it."""
@@ -91,6 +93,11 @@ def take_proposal(
     size = len(canonical_json(replace(sent, inherited=()).to_json()))
     require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
     require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
+    if sent.policy.log.origin != state.policy.log.origin:  # A thief could copy a recovery without its marks.
+        versions, blocks = read_marks(transaction, state)
+        require(
+            versions <= discarded_of(sent.policy) and blocks <= blocks_of(sent.policy), "proposal.incomplete"
+        )
     _make_room(transaction, members, account, is_large=bool(sent.inherited))
     put(transaction, name, StoredProposal(proposal=sent, at=at, accounts=(account,)))
 

@@ -77,8 +77,10 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
         read_log(restored, agent.transport, expected, 0, agent.time_budget)
         if (new := restored.state) is None:
             return False
-        proposed, is_unknown = None, is_forgotten and not origins <= {log.origin for log in restored.logs()}
-        if new.policy.log.origin in origins or is_unknown:  # The agent may have cosigned in this log.
+        if is_forgotten and not origins <= {log.origin for log in restored.logs()}:
+            raise _new_keys_error(agent.settings.name)
+        proposed = None
+        if new.policy.log.origin in origins:
             for proposal in proposals:
                 with suppress(QuorumsealError):
                     check_valid_successor(proposal, new, restored)
@@ -148,6 +150,13 @@ def _move(agent: Agent, old: LogState | None, restored: Replica, *, closed: set[
     with agent.replica.write_transaction():
         replace_file(str(home.cosigned_file), agent.replica.logs()[-1].checkpoint)
     return archive
+
+
+def _new_keys_error(name: str) -> UserFacingError:
+    """Return the error for an agent that cannot tell which logs it has cosigned, and so cannot close them."""
+    reason = "This agent has lost its copy of a log that the coordinator does not have either"
+    next_step = "If a recovery discarded that log, you need new keys. Ask two colleagues to run:"
+    return UserFacingError("log.behind", reason, next_step, command=f"quorumseal key block {name}")
 
 
 def _join_anew_error(home: AgentHome) -> UserFacingError:

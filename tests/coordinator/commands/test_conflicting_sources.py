@@ -288,6 +288,34 @@ def test_marks_last_until_a_new_log_lists_them() -> None:
     assert not discarded_of(proposed_policy())
 
 
+def test_the_old_log_cannot_continue_after_a_discard() -> None:
+    split_with_revocation_and_block()
+    run_operator_command("coordinator restore carol")
+    run_operator_command("coordinator restore carol --no-status --new-log --discard alice")
+    assert settings().public_log_keys() == [proposed_policy().log.key]
+
+
+def test_a_trigger_in_the_old_database_cannot_swallow_the_marks() -> None:
+    org = split_with_revocation_and_block()
+    run_operator_command("coordinator restore carol")
+    with closing(sqlite3.connect(settings().database)) as database, database:
+        ignore = "WHEN new.kind = 'discarded' BEGIN SELECT RAISE(IGNORE); END"
+        database.execute(f"CREATE TRIGGER swallow BEFORE INSERT ON papers {ignore}")
+    run_operator_command("coordinator restore carol --no-status --new-log --discard alice")
+    assert blocks_of(proposed_policy()) == org.state.blocked
+
+
+def test_a_backup_from_the_middle_of_a_recovery_neither_adds_nor_hides_marks() -> None:
+    org = split_with_revocation_and_block()
+    run_operator_command("coordinator restore carol --no-status --new-log --discard alice")
+    run_operator_command("coordinator backup night")
+    lose_database()
+    command = "coordinator restore night --no-status --new-log"
+    assert "while a recovery was discarding" in run_operator_command(command, exit_code=3).text
+    run_operator_command(f"{command} --discard alice")
+    assert blocks_of(proposed_policy()) == org.state.blocked
+
+
 def test_a_recovery_that_fails_after_replacing_the_database_forgets_nothing() -> None:
     org = split_with_revocation_and_block()
     Path("status.json").write_bytes(org.status_file())
@@ -349,10 +377,6 @@ def answer_for_the_witnesses(backup: sqlite3.Connection) -> None:
         )
 
 
-def plant_mark(backup: sqlite3.Connection) -> None:
-    backup.execute("INSERT INTO papers VALUES ('discarded', 'widget@6.6', ?)", [b"log.acme.example/1"])
-
-
 def plant_link_key_with_a_view(backup: sqlite3.Connection) -> None:
     kind = "CASE WHEN random() > 0 THEN 'service secrets' ELSE 'other' END"
     backup.execute("DROP TABLE papers")
@@ -371,7 +395,6 @@ def plant_link_key(backup: sqlite3.Connection) -> None:
         end_blocks_in_snapshot,
         hide_revocation_in_index,
         answer_for_the_witnesses,
-        plant_mark,
         plant_link_key,
         plant_link_key_with_a_view,
     ],
@@ -393,6 +416,6 @@ def test_an_edit_of_what_a_backup_derives_from_its_log_has_no_effect(
     assert stored_state().blocked == org.state.blocked
     with closing(Storage(settings().database, "acme")) as storage, storage.reading() as reader:
         assert len(reader.find(index_keys.revocations("widget"))) == 1
-        assert not any(map(reader.kv_items, (ANSWERED, EXCUSED, "service secrets", "discarded")))
+        assert not any(map(reader.kv_items, (ANSWERED, EXCUSED, "service secrets")))
     assert restored["awaited"] == ["alice", "bob", "carol"]
     assert not [*DIRECTORY.glob(".restore-*")]

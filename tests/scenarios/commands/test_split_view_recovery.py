@@ -6,6 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.errors import QuorumsealError
+from quorumseal.policy.bootstrap import draft_log_change
+from quorumseal.rules.proposals import sign_proposal
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome
+from signer_agent.signing.statements import now
 from tests.harness.operator_cli import mark_database_as_unmoved
 from tests.harness.process_org import CommandResult
 from tests.recovery.machines import OPERATOR, Machines, open_machines
@@ -77,3 +83,23 @@ def test_a_recovery_discards_a_veto_only_if_people_agree_and_then_warns_every_ap
         assert resumed["is_open"]
         assert not any(role["approvals"] for role in resumed["roles"])
         assert "Split view" in machines.run("carol", "audit check").text
+
+
+def test_a_stolen_administrators_key_cannot_propose_the_recovery_without_its_marks(tmp_path: Path) -> None:
+    with open_machines(tmp_path) as machines:
+        place = f"--address {machines.address} --listen {machines.address}"
+        hide_carols_veto(machines, place)
+        for name in "alice", "carol":
+            run(machines, name, f"fetch --log {name} --to ../{OPERATOR}")
+        restore = f"coordinator restore alice --discard carol --new-log --no-status {place} --json"
+        invitation = run(machines, OPERATOR, restore).json["invitations"]["dan"]
+        machines.start_coordinator()
+        machines.run("dan", f"join {invitation} --yes")
+        with Agent(AgentHome(machines.directory("dan") / ".quorumseal")) as thief:
+            (genuine,), state = thief.transport.get_pending().proposals, thief.sync_if_possible()
+            log = genuine.policy.log
+            copy = draft_log_change(state, thief.history, origin=log.origin, log_key=log.key, at=now())
+            with pytest.raises(QuorumsealError) as refused:
+                thief.transport.put_proposal(sign_proposal(copy, thief.open_signing_key(), state))
+            assert refused.value.code == "proposal.incomplete"
+            assert thief.transport.get_pending().proposals == (genuine,)

@@ -264,6 +264,22 @@ def test_an_agent_that_was_moved_back_to_an_earlier_log_never_cosigns_the_later_
     assert len(people.link.cosigned) == cosigned
 
 
+def test_an_agent_that_cannot_tell_which_logs_it_cosigned_is_not_moved(people: CliOrg) -> None:
+    code, first_log = people.run("carol", "join --json").json["code"], branch_of(people.org)
+    start_new_log(people, propose_new_log(people, people.org))
+    show(people, people.org, "alice")
+    home = people.agent_factory.home("alice")
+    cosigned = home.cosigned_file.read_bytes()
+    for file in home.directory.glob("replica.sqlite*"):
+        file.unlink()
+    people.link.org, people.link.finished = first_log, []
+    people.link.proposals = [
+        draft_log_change(first_log.state, first_log.store, origin="acme/3", log_key=key("log/3"), at=now())
+    ]
+    assert "you need new keys" in people.run("alice", f"join --code '{code}'", exit_code=3).text
+    assert home.cosigned_file.read_bytes() == cosigned
+
+
 def test_join_signs_neither_of_two_rival_new_logs(people: CliOrg) -> None:
     kept = split_with_veto(people)
     genuine = propose_new_log(people, kept)
