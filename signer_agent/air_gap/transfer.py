@@ -30,6 +30,7 @@ from signer_agent.agent import Agent
 from signer_agent.replica.attachments import stored_digests
 from signer_agent.replica.errors import withheld_error
 from signer_agent.replica.outbox import describe_statement
+from signer_agent.replica.own_stops import remember_statement, remember_stop
 from signer_agent.replica.replica import Replica
 
 
@@ -123,10 +124,12 @@ def _send(
         if isinstance(item, CosignedCheckpoint):
             agent.transport.cosign(item.note)
         elif isinstance(item, Proposal):
+            remember_stop(agent.home, item.policy.digest, "submitted policy change")
             agent.transport.put_proposal(item)
         elif item.is_enrollment:
             agent.transport.enroll(item.envelope)
         else:
+            remember_statement(agent.home, read_statement(item.envelope.payload), agent.state)
             agent.transport.submit(item.envelope, attachments)
     except QuorumsealError as error:
         if error.code == "coordinator.unreachable":

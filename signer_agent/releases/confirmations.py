@@ -38,8 +38,8 @@ _PAUSE_SECONDS: Final = 0.1
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
-_VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL, Validity.UNWITNESSED)
-"""An unwitnessed release may still have a bundle, because the coordinator can withhold cosignatures."""
+_ENDED: Final = (Validity.REVOKED, Validity.UNLISTED, Validity.REVOKED_KEY, Validity.LAPSED)
+"""A hold expires, and an unwitnessed release may have a bundle if the coordinator withholds cosignatures."""
 
 
 class StopReport(Frozen, kw_only=True):
@@ -197,7 +197,7 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
 
 
 def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
-    """Return a version that an earlier commit entry keeps valid, although it or all its files are vetoed.
+    """Return a version that an earlier commit entry keeps valid, although one of these stops vetoes it.
 
     A coordinator could commit a parallel request just before it logs the veto. A break-glass release also
     survives a veto of its regular request. Either way, the veto must not be reported as stopping the version.
@@ -206,15 +206,10 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
     for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
         vetoed = load_ceremony(history, stop.entry.ceremony or "", before=stop.position + 1)
         if vetoed.request.action.releases and is_veto(vetoed.decisions[-1], vetoed.ceremony):
-            request, hashes = vetoed.request, {file.digest.sha256 for file in vetoed.request.artifacts}
-            with_file = find_ceremonies(history, index_keys.released_file(request.product, min(hashes)))
-            twins = (
-                own for own in with_file if hashes <= {file.digest.sha256 for file in own.request.artifacts}
-            )
-            same_version = find_ceremonies(history, index_keys.released(request.product, request.version))
-            for release in (*same_version, *twins):
-                is_valid = validity_of(release, state, history, at=now()).condition in _VALID
-                if is_valid and release.chain[-1].position < stop.position:
+            label = index_keys.released(vetoed.request.product, vetoed.request.version)
+            for release in find_ceremonies(history, label):
+                is_over = validity_of(release, state, history, at=now()).condition in _ENDED
+                if not is_over and release.chain[-1].position < stop.position:
                     return release.release
     return ""
 

@@ -24,6 +24,7 @@ from signer_agent.releases.confirmations import examine_stops, find_overtaken_ve
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.replica.errors import withheld_error
 from signer_agent.replica.own_stops import find_effect, list_own_stops
+from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
@@ -110,8 +111,9 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         if unlogged := agent.outbox.unlogged():  # The stop that the user is waiting for may be missing.
             raise agent.explain_unsent(unlogged[0], withheld_error())
         own, seconds_left = list_own_stops(agent.home), end - time.monotonic()
-        if seconds_left > 0 and own.keys() & agent.state.open_ceremonies.keys():
-            seconds = _MAX_RECEIPT_SECONDS  # A hold or revocation is still collecting approvals.
+        proposed = (proposal.policy.digest for proposal in open_proposals(agent.pending_if_possible(), agent))
+        if seconds_left > 0 and own.keys() & {*agent.state.open_ceremonies, *proposed}:
+            seconds = _MAX_RECEIPT_SECONDS  # A hold, revocation, or policy is still collecting signatures.
             continue
         _check_own_stops(agent, own)
         report = examine_stops(agent, newest_stops(agent))

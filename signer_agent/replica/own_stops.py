@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Remembers the stops that this agent has signed, so that ``wait --confirmed`` cannot overlook one.
+"""Remembers the stops that this agent has sent, so that ``wait --confirmed`` cannot overlook one.
 
 A malicious coordinator could drop a veto and abort its request, abort a revocation that has its quorum, or
 withhold a signed policy. The log would then contain no unconfirmed stop, and a script would conclude that
@@ -22,7 +22,7 @@ from signer_agent.home.home import AgentHome
 
 
 def remember_stop(home: AgentHome, digest: str, description: str) -> None:
-    """Record that the owner has signed the rejection, request, or policy with this digest."""
+    """Record that the owner has signed or submitted the rejection, request, or policy with this digest."""
     home.stops_directory.mkdir(exist_ok=True)
     replace_file(str(home.stops_directory / digest.removeprefix("sha256:")), description.encode())
 
@@ -30,11 +30,12 @@ def remember_stop(home: AgentHome, digest: str, description: str) -> None:
 def remember_statement(home: AgentHome, statement: Statement, state: LogState) -> None:
     """Record a statement if it is a rejection, or if it requests or approves a hold or revocation."""
     ceremony = state.open_ceremonies.get(statement.request) if isinstance(statement, Decision) else None
-    if isinstance(request := ceremony.request if ceremony else statement, Request):
-        if isinstance(statement, Rejection):
-            remember_stop(home, statement.digest, f"rejection of {release_name(request)}")
-        elif not request.action.releases:
-            remember_stop(home, request.digest, f"request to {request.action} {release_name(request)}")
+    request = ceremony.request if ceremony else statement
+    release = release_name(request) if isinstance(request, Request) else "a request"
+    if isinstance(statement, Rejection):
+        remember_stop(home, statement.digest, f"rejection of {release}")
+    elif isinstance(request, Request) and not request.action.releases:
+        remember_stop(home, request.digest, f"request to {request.action} {release}")
 
 
 def list_own_stops(home: AgentHome) -> dict[str, Path]:

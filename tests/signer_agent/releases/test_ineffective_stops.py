@@ -4,11 +4,12 @@
 import pytest
 
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from signer_agent.signing.statements import now
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, GOOD, HOUR, approval, subject
+from tests.harness.documents import ARTIFACT, GOOD, HOUR, approval, rejection, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log
 
 pytestmark = [pytest.mark.slow, pytest.mark.policy(log=witnessed_log("carol"))]
@@ -86,14 +87,11 @@ def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(pe
     assert "came too late" in people.run("carol", WAIT, exit_code=3).text
 
 
-@pytest.mark.parametrize("version", ["1.0", "v1.0"])
-def test_a_veto_is_too_late_even_if_the_log_shows_no_cosignature_for_the_release(
-    people: CliOrg, version: str
-) -> None:
+def test_a_veto_is_too_late_even_if_the_log_shows_no_cosignature_for_the_release(people: CliOrg) -> None:
     people.org.release(witness="", expires=people.org.now + HOUR, notes=None)
     people.org.wait(2 * HOUR)
-    people.org.submit_request(version=version, artifacts=(subject(),))
-    shown = people.run("carol", VETO.replace("1.0", version), exit_code=3).text
+    people.org.submit_request()
+    shown = people.run("carol", VETO, exit_code=3).text
     assert "Too late: another request has already approved widget 1.0." in shown
 
 
@@ -128,7 +126,29 @@ def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_vali
     result = people.run("carol", f"{VETO} --json", exit_code=3).json
     assert (result["done"], result["confirmed"]) == (True, False)
     people.org.release(action="hold", witness="carol")
+    people.run("carol", WAIT, exit_code=3)  # The hold will expire.
+    people.org.release(action="revoke", witness="carol")
     people.run("carol", WAIT)
+
+
+def test_a_veto_says_which_released_versions_have_the_same_files(people: CliOrg) -> None:
+    people.org.release(witness="carol")
+    people.org.submit_request(version="2.0", artifacts=(subject(), subject("NOTES.txt", b"padding")))
+    shown = people.run("carol", VETO.replace("1.0", "2.0")).text
+    assert "Some of these files are also in widget 1.0, which your veto spares." in shown
+
+
+@pytest.mark.parametrize("kind", ["rejection", "policy"])
+def test_a_submitted_stop_that_is_dropped_is_not_confirmed(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    org = people.org
+    veto = SignedItem(envelope=rejection("carol", org.submit_request(), org.now, ROLES))
+    write_transfer_file("in.transfer", [veto if kind == "rejection" else org.propose()])
+    people.link.take = lambda _: None
+    monkeypatch.setattr(people.link, "put_proposal", lambda _: None)
+    people.run("bob", "submit in.transfer", exit_code=None)
+    assert f"{kind} " in people.run("bob", WAIT, exit_code=3).text
 
 
 @pytest.mark.parametrize("version", ["v1.0", "1.0.0"])
