@@ -30,7 +30,7 @@ from coordinator.commands.restore import (
     restore,
 )
 from coordinator.log.backup import abandon_database
-from coordinator.log.recovery import DATABASE, RestoreResult, read_marks
+from coordinator.log.recovery import DATABASE, RestoreResult
 from coordinator.log.rollback_detector import list_awaited
 from coordinator.publishing.documents import STATUS_NAME
 from coordinator.server.bootstrap import origin_of
@@ -240,15 +240,14 @@ def _begin_in_place(settings: CoordinatorSettings, files: Sequence[Path], option
     """
     check_stopped(settings)
     restored = _restore_in_place(settings, files, options)
-    state = _require_state(restored)
+    _require_state(restored)
+    if options.discard:  # With its key, the old log could continue although no administrator has agreed.
+        change_setting(settings.directory, "log_key", [make_log_key(settings)])
     with _explaining(restored, "no new log was proposed"):
         compare_with_published(settings, files, forget_earlier=options.no_status)
-    # The old key is normally kept, because the administrators may prefer to wait for lost entries. After a
-    # discard, it would let the old log continue although no administrator has agreed.
-    with closing(Storage(settings.database, settings.organization)) as storage, storage.reading() as reader:
-        old_keys = () if options.discard or any(read_marks(reader, state)) else settings.log_key
-    existing_keys = [log_key for log_key in old_keys if not settings.is_missing(log_key)]
-    change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
+    if not options.discard:  # The administrators may prefer to wait for the lost entries.
+        existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
+        change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
     settings = read_settings(settings.directory)
     _report_new_log(settings, restored, _propose_new_log(settings), files, as_json=options.json)
 

@@ -129,7 +129,7 @@ def rebuild_database(
                 attachments = (item for item in items if isinstance(item, Attachment))
                 head = import_log(target, chain(read_database(winner.storage), attachments), at=at)
                 related_sources = [source for branch in (*kept, *related) for source in branch.sources]
-                _store_marks(target, head, losses, related_sources, is_discarding=bool(discarded))
+                _store_marks(target, head, losses, related_sources)
             elif discarded:
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
@@ -162,9 +162,7 @@ def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str
     return frozenset(name for name in marks if "@" in name), listed_keys(state.policy, state.root) & marks
 
 
-def _store_marks(
-    target: Storage, head: LogHead, losses: Sequence[Loss], sources: Sequence[_Source], *, is_discarding: bool
-) -> None:
+def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources: Sequence[_Source]) -> None:
     """Store the versions and keys in ``losses``, and those that a database has from an earlier attempt.
 
     A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
@@ -175,9 +173,9 @@ def _store_marks(
             with source.storage.reading() as reader:
                 is_database = source.name in (DATABASE, _NEW_DATABASE)
                 (marks if is_database else in_backups).update(*read_marks(reader, head.state))
-    if in_backups - marks and not is_discarding:
+    if in_backups - marks:
         reason = "Nothing was changed, because a backup was made while a recovery was discarding a history"
-        next_step = "Name that history's files with --new-log and --discard again, or use another backup."
+        next_step = "Name that history's files with --new-log and --discard again, or use an earlier backup."
         raise UserFacingError("backup.unusable", reason, next_step)
     with target.writing() as writer:
         for name in marks:

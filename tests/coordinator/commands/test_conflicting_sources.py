@@ -311,7 +311,8 @@ def test_a_backup_from_the_middle_of_a_recovery_neither_adds_nor_hides_marks() -
     run_operator_command("coordinator backup night")
     lose_database()
     command = "coordinator restore night --no-status --new-log"
-    assert "while a recovery was discarding" in run_operator_command(command, exit_code=3).text
+    for line in command, f"{command} --discard database":
+        assert "while a recovery was discarding" in run_operator_command(line, exit_code=3).text
     run_operator_command(f"{command} --discard alice")
     assert blocks_of(proposed_policy()) == org.state.blocked
 
@@ -321,6 +322,7 @@ def test_a_recovery_that_fails_after_replacing_the_database_forgets_nothing() ->
     Path("status.json").write_bytes(org.status_file())
     run_operator_command("coordinator restore alice")
     run_operator_command("coordinator restore carol status.json --new-log --discard database", exit_code=3)
+    assert org.state.policy.log.key not in settings().public_log_keys()
     run_operator_command("coordinator restore carol --no-status --new-log")
     assert discarded_of(proposed_policy()) == {"widget@1.0"}
     assert blocks_of(proposed_policy()) == org.state.blocked
