@@ -108,13 +108,18 @@ class StopTracker(JsonObject):
     ) -> list[Shortfall]:
         """Return each group that could still act against the stop at a position, under the active policy."""
         stolen = {cosigner.name for cosigner in cosigners_of(policy).witnesses if cosigner.key.id in blocked}
-        tests = [(members, enough, position) for members, enough in _groups_of(policy)]
-        if is_policy and self.last_witness_change:
-            # This also applies to later policies, which must not look confirmed while that change is not.
-            tests.append((tests[0][0], 1, min(position, self.last_witness_change)))
+        tests = [(members, enough, position, stolen) for members, enough in _groups_of(policy)]
+        if self.last_witness_change and (is_policy or position > self.last_witness_change):
+            # No later stop may look confirmed while that change is not, because a branch without it has
+            # the old threshold. A key that was blocked afterward does not undo that change for a veto.
+            tests.append(
+                (tests[0][0], 1, min(position, self.last_witness_change), stolen if is_policy else set())
+            )
         shortfalls = []
-        for members, enough, stop in tests:
-            lacking = members & (stolen | {agent.name for agent in self.lagging if agent.position <= stop})
+        for members, enough, stop, distrusted in tests:
+            lacking = members & (
+                distrusted | {agent.name for agent in self.lagging if agent.position <= stop}
+            )
             if len(lacking) >= enough:
                 names = frozenset(map(witness_owner, lacking))
                 shortfalls.append(Shortfall(names=names, needed=len(lacking) - enough + 1))

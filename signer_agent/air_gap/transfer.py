@@ -93,8 +93,13 @@ def submit_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
     """Submit the items that an air-gapped signer wrote with ``--out``. This function is idempotent."""
     sync = agent.read_unconfirmed if _is_initial_setup(agent) else agent.sync
     sync()
-    for _ in _read_submittable(path):
-        pass  # Validate the whole file before sending anything, because a damaged part could be a rejection.
+    # Read the whole file before sending anything, because a damaged or unsent part could be a rejection.
+    for item, _ in _read_submittable(path):
+        if isinstance(item, Proposal):
+            remember_stop(agent.home, item.policy.digest, "submitted policy change")
+        elif isinstance(item, SignedItem) and not item.is_enrollment:
+            with suppress(QuorumsealError):  # The result reports an unreadable statement.
+                remember_statement(agent.home, read_statement(item.envelope.payload), agent.state)
     sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_submittable(path)]
     sync()
     return [_result_of(agent, item, error) for item, error in sent]
@@ -124,12 +129,10 @@ def _send(
         if isinstance(item, CosignedCheckpoint):
             agent.transport.cosign(item.note)
         elif isinstance(item, Proposal):
-            remember_stop(agent.home, item.policy.digest, "submitted policy change")
             agent.transport.put_proposal(item)
         elif item.is_enrollment:
             agent.transport.enroll(item.envelope)
         else:
-            remember_statement(agent.home, read_statement(item.envelope.payload), agent.state)
             agent.transport.submit(item.envelope, attachments)
     except QuorumsealError as error:
         if error.code == "coordinator.unreachable":

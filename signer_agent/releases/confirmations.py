@@ -17,7 +17,7 @@ from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.statements import Rejection
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import find_ceremonies, load_ceremony
+from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
@@ -38,7 +38,7 @@ _PAUSE_SECONDS: Final = 0.1
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
-_ENDED: Final = (Validity.REVOKED, Validity.UNLISTED, Validity.REVOKED_KEY, Validity.LAPSED)
+_ENDED: Final = (Validity.UNLISTED, Validity.REVOKED_KEY, Validity.LAPSED)
 """A hold expires, and an unwitnessed release may have a bundle if the coordinator withholds cosignatures."""
 
 
@@ -143,6 +143,8 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
     """
     if not stops:
         return StopReport()
+    if any(_releases_before(agent, stops)):  # The veto is worth only as much as the stop that ended those.
+        stops = [*stops, *newest_stops(agent)]
     state, policy = agent.state, agent.state.policy
     found = {stop: state.shortfalls(stop) for stop in stops if stop.position >= state.first}
     for stop in (stop for stop in found if policy.release_keys and stop.entry.type is EntryType.POLICY):
@@ -202,16 +204,24 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
     A coordinator could commit a parallel request just before it logs the veto. A break-glass release also
     survives a veto of its regular request. Either way, the veto must not be reported as stopping the version.
     """
-    state, history = agent.state, agent.history
+    for release in _releases_before(agent, stops):
+        validity = validity_of(release, agent.state, agent.history, at=now())
+        # The revocation of another version may cover only one shared file, and the others would still verify.
+        revocations = (outcome.revocation for outcome in validity.revocations if outcome.revocation)
+        is_revoked = any(own.version == release.request.version and not own.until for own in revocations)
+        if not is_revoked and validity.condition not in _ENDED:
+            return release.release
+    return ""
+
+
+def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[CeremonyState]:
+    """Yield the releases of each vetoed version that were committed before its veto."""
     for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
-        vetoed = load_ceremony(history, stop.entry.ceremony or "", before=stop.position + 1)
+        vetoed = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
         if vetoed.request.action.releases and is_veto(vetoed.decisions[-1], vetoed.ceremony):
             label = index_keys.released(vetoed.request.product, vetoed.request.version)
-            for release in find_ceremonies(history, label):
-                is_over = validity_of(release, state, history, at=now()).condition in _ENDED
-                if not is_over and release.chain[-1].position < stop.position:
-                    return release.release
-    return ""
+            releases = find_ceremonies(agent.history, label)
+            yield from (release for release in releases if release.chain[-1].position < stop.position)
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

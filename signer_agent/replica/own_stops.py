@@ -36,6 +36,8 @@ def remember_statement(home: AgentHome, statement: Statement, state: LogState) -
         remember_stop(home, statement.digest, f"rejection of {release}")
     elif isinstance(request, Request) and not request.action.releases:
         remember_stop(home, request.digest, f"request to {request.action} {release}")
+    elif isinstance(request, Decision):  # The coordinator may be hiding that this approves a revocation.
+        remember_stop(home, request.request, "approval of a request that was not in the log")
 
 
 def list_own_stops(home: AgentHome) -> dict[str, Path]:

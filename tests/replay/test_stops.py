@@ -224,6 +224,8 @@ def test_a_policy_that_changes_the_witnesses_or_the_threshold_needs_every_witnes
     assert missing(org) == ["1 of alice"]
     STOPS["veto"](org)
     org.cosign_checkpoint(witnesses.removeprefix("alice"))
+    assert missing(org) == ["1 of alice"]
+    org.cosign_checkpoint("alice")
     assert missing(org) == []
 
 

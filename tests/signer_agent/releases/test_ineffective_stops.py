@@ -8,6 +8,7 @@ from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from signer_agent.signing.statements import now
+from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, HOUR, approval, rejection, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log
@@ -129,6 +130,44 @@ def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_vali
     people.run("carol", WAIT, exit_code=3)  # The hold will expire.
     people.org.release(action="revoke", witness="carol")
     people.run("carol", WAIT)
+
+
+def test_revoking_a_shared_file_of_another_version_does_not_hide_that_a_veto_is_too_late(
+    people: CliOrg,
+) -> None:
+    org, license_file = people.org, subject("LICENSE", b"license")
+    org.release(witness="carol", artifacts=(license_file, subject()))
+    org.release("0.9", witness="carol", artifacts=(license_file,))
+    org.release("0.9", "revoke", witness="carol", artifacts=(license_file,))
+    org.force_request()
+    assert "Too late" in people.run("carol", VETO, exit_code=3).text
+
+
+@pytest.mark.policy(log=witnessed_log("bob"))
+def test_an_unconfirmed_revocation_does_not_make_a_late_veto_confirmed(people: CliOrg) -> None:
+    org = people.org
+    org.release(action="break-glass", witness="bob")
+    vetoed = org.submit_request()
+    org.reject(vetoed, "carol")
+    org.cosign_checkpoint("bob")
+    org.release(action="revoke", witness="")
+    result = people.run("carol", f"{VETO} --request {vetoed.digest} --json").json
+    assert (result["confirmed"], result["unconfirmed"]) == (False, ["bob"])
+
+
+@pytest.mark.policy(log=witnessed_log())
+def test_an_unconfirmed_higher_threshold_does_not_confirm_a_veto(people: CliOrg) -> None:
+    people.org.change(log=witnessed_log(threshold=3))
+    people.org.submit_request()
+    assert people.run("carol", f"{VETO} --json").json["unconfirmed"] == ["alice", "bob"]
+
+
+def test_a_submitted_approval_of_a_hidden_request_is_remembered(people: CliOrg) -> None:
+    people.org.release(witness="carol")
+    hidden = branch_of(people.org).submit_request(action="revoke")
+    write_transfer_file("in.transfer", [SignedItem(envelope=approval("alice", hidden, now(), ROLES, ""))])
+    people.run("bob", "submit in.transfer", exit_code=None)
+    assert "has not taken effect" in people.run("bob", WAIT, exit_code=3).text
 
 
 def test_a_veto_says_which_released_versions_have_the_same_files(people: CliOrg) -> None:
