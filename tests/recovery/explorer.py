@@ -14,19 +14,21 @@ from tests.recovery.model import ROOT_THRESHOLD
 from tests.recovery.organization import RecoveryScenario
 from tests.simulation.scenario import RandomScenario
 
-EVENTS_PER_HISTORY: Final = 12
-FIRST_SEED_WITH_EARLY_PUBLISHER: Final = 50
-"""Lower seeds add the publisher and the signing host after ten random events, and the others after two."""
+_EVENT_COUNTS: Final = {0: (10, 2), 50: (2, 10), 100: (0, 2)}
+"""For the seeds from each number on, how many random events precede and follow the publisher's arrival."""
 
 Event = Callable[[RecoveryScenario], None]
 
 
-def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Counter[str]:
+def play_history(
+    seed: int, trace: Callable[[str], None] = lambda _: None, *, ends_early: bool = False
+) -> Counter[str]:
     """Play one history, and return the situations that it covered.
 
     Args:
         seed: Determines all events.
         trace: Receives each sentence of the history, and each command that is run.
+        ends_early: Whether to stop before the publisher arrives.
 
     Raises:
         InvariantViolationError: The product broke a promise. This and any other exception carries a note
@@ -35,7 +37,7 @@ def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Co
     story = RandomScenario(seed)
     try:
         with TemporaryDirectory() as directory, open_machines(Path(directory)) as machines:
-            _play(RecoveryScenario(machines, story, trace))
+            _play(RecoveryScenario(machines, story, trace), ends_early=ends_early)
     except Exception as failure:
         failure.add_note(
             f"The history of seed {seed} up to the failure:\n"
@@ -46,14 +48,16 @@ def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Co
     return story.reached
 
 
-def _play(organization: RecoveryScenario) -> None:
-    before_publisher = 10 if organization.story.number < FIRST_SEED_WITH_EARLY_PUBLISHER else 2
+def _play(organization: RecoveryScenario, *, ends_early: bool) -> None:
+    before, after = _EVENT_COUNTS[max(first for first in _EVENT_COUNTS if first <= organization.story.number)]
     organization.found()
     _play_event(organization, events.release)
-    _play_random_events(organization, before_publisher)
+    _play_random_events(organization, before)
+    if ends_early:
+        return
     _play_event(organization, deliveries.add_publisher_and_signing_host)
     _play_event(organization, events.release)
-    _play_random_events(organization, EVENTS_PER_HISTORY - before_publisher)
+    _play_random_events(organization, after)
     discards.recover_from_split_view(organization, split_views.play_split_view(organization))
     _play_event(organization, deliveries.release_with_signature)
 

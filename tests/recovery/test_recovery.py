@@ -13,37 +13,36 @@ pytestmark = pytest.mark.slow
 
 SITUATIONS: Final = {
     4: {
-        *("release", "revocation", "future-dated rejection", "newcomer", "backdated theft", "block"),
-        *("recovery", "recovery by a drafter who was offline", "colluders block the whole root"),
+        *("release", "future-dated rejection", "backdated theft", "block", "recovery"),
+        *("recovery by a drafter who was offline", "colluders block the whole root"),
         *("open request", "policy change that interrupts a request"),
         *("resumed request ends with a cancellation", "request repeated after its review was used"),
-        *("backup", "restore of a stale backup", "go-ahead for a later target"),
-        *("hidden veto of one of two parallel requests", "confirmed stop"),
     },
     13: {
-        *("thief's proposal", "vacation", "return after a restore", "restore --without"),
-        *("new log that drops an absent member's entries", "revocation of a delivered release"),
-        *("hidden revocation", "unconfirmed stop", "unconfirmed stop that lets the attacker get a delivery"),
-        "recovery that discards a stop",
+        *("thief's proposal", "vacation", "return after a restore", "restore of a stale backup"),
+        *("restore --without", "new log that drops an absent member's entries"),
     },
     23: {
-        *("rotation", "departure", "theft", "blocked thief completes a proposal"),
-        *("resumed request ends with a commit", "new log on a new machine", "additional target"),
-        *("hidden removal of a key", "unconfirmed stop that lets the attacker get a signature"),
+        *("revocation", "rotation", "departure", "theft", "blocked thief completes a proposal"),
+        *("resumed request ends with a commit", "new log on a new machine"),
+    },
+    30: {"restore behind the status file", "new log"},
+    38: {"rotation after a theft", "resumed request ends with a veto"},
+    39: {"colluders block a root quorum", "newcomer"},
+    184: {"hidden veto of one of two parallel requests", "confirmed stop", "recovery that discards a stop"},
+    193: {
+        *("additional target", "go-ahead for a later target", "revocation of a delivered release"),
+        *("hidden revocation", "unconfirmed stop", "unconfirmed stop that lets the attacker get a delivery"),
         "recovery that keeps a stop",
     },
-    30: {
-        *("return", "restore behind the status file", "new log"),
-        *("hidden veto of a request that is then repeated", "approvals that are moved behind a veto"),
+    203: {"return", "hidden removal of a key", "unconfirmed stop that lets the attacker get a signature"},
+    210: {
+        "backup",
+        "hidden veto of a request that is then repeated",
+        "approvals that are moved behind a veto",
     },
-    38: {
-        *("rotation after a theft", "resumed request ends with a veto"),
-        *("hidden veto", "unconfirmed stop that lets the attacker get a bundle"),
-    },
-    39: {
-        "colluders block a root quorum",
-        *("hidden hold", "unconfirmed stop that lets the attacker get a later status file"),
-    },
+    218: {"hidden veto", "unconfirmed stop that lets the attacker get a bundle"},
+    219: {"hidden hold", "unconfirmed stop that lets the attacker get a later status file"},
 }
 """Every situation, under the seed of an everyday history that must cover it.
 
@@ -71,19 +70,20 @@ DETECTIONS: Final = [
 ]
 """Each vulnerability, with a seed that exposes it and the invariant that it violates there."""
 
-FURTHER_SEEDS: Final = [seed for seed in range(100) if seed not in SITUATIONS]
+FULL_SEEDS: Final = range(100)
+"""These histories are too long for every day, when only the beginnings of a few of them are played."""
 
 
 @pytest.mark.parametrize("seed", SITUATIONS)
 def test_an_everyday_history_covers_its_situations_and_violates_no_invariant(seed: int) -> None:
-    covered = set(play_history(seed))
+    covered = set(play_history(seed, ends_early=seed in FULL_SEEDS))
 
     assert SITUATIONS[seed] <= covered <= set().union(*SITUATIONS.values())
 
 
 @pytest.mark.deep("recovery")
-@pytest.mark.parametrize("seed", FURTHER_SEEDS)
-def test_a_random_history_from_an_additional_seed_violates_no_invariant(seed: int) -> None:
+@pytest.mark.parametrize("seed", FULL_SEEDS)
+def test_a_full_random_history_violates_no_invariant(seed: int) -> None:
     play_history(seed)
 
 
