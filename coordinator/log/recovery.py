@@ -28,6 +28,7 @@ from typing import Final
 from coordinator.log.backup import is_backup, open_backup, replace_database, temporary_directory
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.log_import import import_log, read_database, read_entries
+from coordinator.log.rollback_detector import DISCARDED_KIND
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
 from coordinator.storage.tables import PROPOSALS
@@ -49,8 +50,6 @@ from quorumseal.terminal.untrusted_text import shell_quote
 DATABASE: Final = Path("database")
 """The name by which messages and ``--discard`` refer to the current database."""
 _NEW_DATABASE: Final = Path("new-database")
-_DISCARDED: Final = "discarded"
-"""The key-value kind of the marks, which maps a version or a key ID to the origin of the kept log."""
 _DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.unusable")
 
 
@@ -141,7 +140,7 @@ def rebuild_database(
             # The newest source comes last, so that an old backup cannot bring back a withdrawn invitation.
             for source in sorted(sources, key=lambda source: (source.size, source.name == DATABASE)):
                 # A backup's editor could plant a proposal for a new log, which administrators might sign.
-                omitted = (_DISCARDED, *([] if source.name in databases else [PROPOSALS]))
+                omitted = (DISCARDED_KIND, *([] if source.name in databases else [PROPOSALS]))
                 if source.storage is not None:
                     copy_key_values(source.storage.engines, target.engines, omitted)
         former = replace_database(database, Path(str(target.engines.file)))
@@ -155,7 +154,7 @@ def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str
         (log.position, discarded_of(log.policy) | blocks_of(log.policy)) for log in all_logs(transaction)
     ]
     marks = set[str]()
-    for name, origin in transaction.kv_items(_DISCARDED).items():
+    for name, origin in transaction.kv_items(DISCARDED_KIND).items():
         first = find_first_position(transaction, origin.decode(errors="replace"))
         if first is None or not any(position > first and name in names for position, names in listed):
             marks.add(name)
@@ -179,7 +178,7 @@ def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources
         raise UserFacingError("backup.unusable", reason, next_step)
     with target.writing() as writer:
         for name in marks:
-            writer.kv_put(_DISCARDED, name, head.state.policy.log.origin.encode())
+            writer.kv_put(DISCARDED_KIND, name, head.state.policy.log.origin.encode())
 
 
 class _Replayer:

@@ -47,6 +47,8 @@ _SLOT_BYTES: Final = 4096
 """The size of each of the file's two slots, which is one disk block."""
 MISSING_STATUS_KIND: Final = "published status file that the log lacked"
 """The key-value kind that ``restore`` writes to stop all coordinators when a published status is ahead."""
+DISCARDED_KIND: Final = "discarded"
+"""The key-value kind that maps each discarded version or key ID to the origin of the kept log."""
 _PRESENTED_KIND: Final = "checkpoint that the log lacked"
 _OBSERVED_KIND: Final = "checkpoint that a coordinator had seen"
 
@@ -176,7 +178,7 @@ class RollbackDetector:
         self._examined_proofs = transaction.kv_items(_OBSERVED_KIND)
         evidence += [(_read_checkpoint(data), "a coordinator") for data in self._examined_proofs.values()]
         found = (_find_loss(transaction, head, checkpoint, source) for checkpoint, source in evidence)
-        self._lost = next(filter(None, found), None)
+        self._lost = _find_discard(transaction, head) or next(filter(None, found), None)
         self._behind_status = _find_status_mismatch(transaction)
         location = read_location(transaction.connection)
         if self._waiting is None or location != self._location:
@@ -311,10 +313,20 @@ def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingErro
     return UserFacingError(
         "log.restored",
         f"the database was restored or moved, and these witnesses have not connected: {names_text(awaited)}",
-        'Ask each witness to run a command such as "quorumseal list". If a witness cannot, see your options:',
+        'Ask each witness to run "quorumseal list", or "quorumseal join -" if you have proposed a new log. '
+        "If a witness cannot, see your options:",
         command="quorumseal coordinator restore",
         facts={"awaited": tuple(awaited)},
     )
+
+
+def _find_discard(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:
+    """Return an error if a recovery has discarded stops or releases, which only a new log may follow."""
+    if head is None or head.log.origin.encode() not in transaction.kv_items(DISCARDED_KIND).values():
+        return None
+    reason = "a recovery has discarded log entries, so the policy administrators must start a new log"
+    next_step = 'Ask them to sign its proposal with "quorumseal join -". If there is no proposal yet, run:'
+    return UserFacingError("log.rolled_back", reason, next_step, command=f"{RESTORE} status.json --new-log")
 
 
 def _find_status_mismatch(transaction: Transaction) -> UserFacingError | None:

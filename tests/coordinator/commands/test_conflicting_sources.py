@@ -34,6 +34,7 @@ from tests.harness.in_memory_org import ROOT, InMemoryOrg, first_proposal, witne
 from tests.harness.keys import key, secret
 from tests.harness.operator_cli import (
     DIRECTORY,
+    add_setting,
     org_of_yesterday,
     run_operator_command,
     set_up_with_log,
@@ -293,6 +294,17 @@ def test_the_old_log_cannot_continue_after_a_discard() -> None:
     run_operator_command("coordinator restore carol")
     run_operator_command("coordinator restore carol --no-status --new-log --discard alice")
     assert settings().public_log_keys() == [proposed_policy().log.key]
+
+
+def test_the_old_log_cannot_continue_after_a_discard_that_failed_to_replace_its_key() -> None:
+    split_with_revocation_and_block()
+    run_operator_command("coordinator restore alice")
+    add_setting(f'passphrase_file = "{Path("credential").absolute()}"')
+    run_operator_command("coordinator restore carol --no-status --new-log --discard database", exit_code=None)
+    assert not stored_state().blocked
+    Path("credential").write_text("a long enough passphrase\n")
+    Path("credential").chmod(0o600)
+    assert "must start a new log" in run_operator_command("coordinator restore carol", exit_code=3).text
 
 
 def test_a_trigger_in_the_old_database_cannot_swallow_the_marks() -> None:
