@@ -109,12 +109,10 @@ class StopTracker(JsonObject):
         """Return each group that could still act against the stop at a position, under the active policy."""
         stolen = {cosigner.name for cosigner in cosigners_of(policy).witnesses if cosigner.key.id in blocked}
         tests = [(members, enough, position, stolen) for members, enough in _groups_of(policy)]
-        if self.last_witness_change and (is_policy or position > self.last_witness_change):
-            # No later stop may look confirmed while that change is not, because a branch without it has
-            # the old threshold. A key that was blocked afterward does not undo that change for a veto.
-            tests.append(
-                (tests[0][0], 1, min(position, self.last_witness_change), stolen if is_policy else set())
-            )
+        if self.last_witness_change:
+            # No stop may look confirmed while that change is not, because a branch without it has the old
+            # threshold. A key that is blocked must not keep every veto unconfirmed until it is replaced.
+            tests.append((tests[0][0], 1, self.last_witness_change, stolen if is_policy else set()))
         shortfalls = []
         for members, enough, stop, distrusted in tests:
             lacking = members & (

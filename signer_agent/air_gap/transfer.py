@@ -92,14 +92,16 @@ def _text_attachment_digests(replica: Replica) -> Iterator[str]:
 def submit_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
     """Submit the items that an air-gapped signer wrote with ``--out``. This function is idempotent."""
     sync = agent.read_unconfirmed if _is_initial_setup(agent) else agent.sync
-    sync()
-    # Read the whole file before sending anything, because a damaged or unsent part could be a rejection.
-    for item, _ in _read_submittable(path):
-        if isinstance(item, Proposal):
-            remember_stop(agent.home, item.policy.digest, "submitted policy change")
-        elif isinstance(item, SignedItem) and not item.is_enrollment:
-            with suppress(QuorumsealError):  # The result reports an unreadable statement.
-                remember_statement(agent.home, read_statement(item.envelope.payload), agent.state)
+    try:
+        sync()
+    finally:
+        # Read the whole file before sending anything, because a damaged or unsent part could be a rejection.
+        for item, _ in _read_submittable(path):
+            if isinstance(item, Proposal):
+                remember_stop(agent.home, item.policy.digest, "submitted policy change")
+            elif isinstance(item, SignedItem) and not item.is_enrollment:
+                with suppress(QuorumsealError):  # The result reports an unreadable statement.
+                    remember_statement(agent.home, read_statement(item.envelope.payload), agent.history)
     sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_submittable(path)]
     sync()
     return [_result_of(agent, item, error) for item, error in sent]

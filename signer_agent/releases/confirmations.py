@@ -15,6 +15,7 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.statements import Rejection
+from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
@@ -38,7 +39,7 @@ _PAUSE_SECONDS: Final = 0.1
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
-_ENDED: Final = (Validity.UNLISTED, Validity.REVOKED_KEY, Validity.LAPSED)
+_ENDED: Final = (Validity.UNLISTED, Validity.LAPSED)
 """A hold expires, and an unwitnessed release may have a bundle if the coordinator withholds cosignatures."""
 
 
@@ -143,6 +144,7 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
     """
     if not stops:
         return StopReport()
+    approved = find_overtaken_veto(agent, stops)
     if any(_releases_before(agent, stops)):  # The veto is worth only as much as the stop that ended those.
         stops = [*stops, *newest_stops(agent)]
     state, policy = agent.state, agent.state.policy
@@ -165,7 +167,7 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
         people=missing & policy.persons,
         machines=missing - policy.persons,
         enough=needed if needed < len(missing) and all(one.names == missing for one in shortfalls) else None,
-        approved=find_overtaken_veto(agent, stops),
+        approved=approved,
         is_in_finished_log=any(stop not in found for stop in stops),
         cautions=tuple(f"{name}'s key is blocked, so it confirms nothing." for name in blocked),
     )
@@ -209,7 +211,9 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
         # The revocation of another version may cover only one shared file, and the others would still verify.
         revocations = (outcome.revocation for outcome in validity.revocations if outcome.revocation)
         is_revoked = any(own.version == release.request.version and not own.until for own in revocations)
-        if not is_revoked and validity.condition not in _ENDED:
+        # Only the approvals are recounted, because the coordinator may be withholding honest cosignatures.
+        has_quorum = count(release.ceremony, release.policy, validity.void_keys).is_approved
+        if has_quorum and not is_revoked and validity.condition not in _ENDED:
             return release.release
     return ""
 

@@ -15,7 +15,6 @@ from pathlib import Path
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import load_ceremony, release_name
-from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.system.files import replace_file
 from signer_agent.home.home import AgentHome
@@ -27,10 +26,11 @@ def remember_stop(home: AgentHome, digest: str, description: str) -> None:
     replace_file(str(home.stops_directory / digest.removeprefix("sha256:")), description.encode())
 
 
-def remember_statement(home: AgentHome, statement: Statement, state: LogState) -> None:
+def remember_statement(home: AgentHome, statement: Statement, history: LogHistory) -> None:
     """Record a statement if it is a rejection, or if it requests or approves a hold or revocation."""
-    ceremony = state.open_ceremonies.get(statement.request) if isinstance(statement, Decision) else None
-    request = ceremony.request if ceremony else statement
+    request = statement
+    if isinstance(statement, Decision) and history.find(index_keys.ceremony(statement.request)):
+        request = load_ceremony(history, statement.request).request
     release = release_name(request) if isinstance(request, Request) else "a request"
     if isinstance(statement, Rejection):
         remember_stop(home, statement.digest, f"rejection of {release}")

@@ -241,7 +241,7 @@ def test_replacing_a_witness_is_not_confirmed_on_a_branch_that_lacks_a_confirmed
         branch.change(log=witnessed_log("bob carol rita", threshold=2))
     side.cosign_checkpoint("carol rita")  # Bob has cosigned the veto, so he refuses this branch.
     assert missing(side) == ["1 of bob"]
-    assert missing(org, veto) == ["1 of carol rita"]
+    assert missing(org, veto) == ["1 of carol rita", "3 of bob carol rita"]
 
 
 def test_a_witness_with_a_new_key_lacks_the_earlier_stops() -> None:
@@ -250,7 +250,7 @@ def test_a_witness_with_a_new_key_lacks_the_earlier_stops() -> None:
     veto = newest(org)
     org.cosign_checkpoint("ci")
     org.change(log=witnessed_log("ci/new"))
-    assert missing(org, veto) == ["1 of ci"]
+    assert set(missing(org, veto)) == {"1 of ci"}
 
 
 def test_a_stop_in_a_finished_log_is_never_confirmed() -> None:

@@ -3,6 +3,8 @@
 
 import pytest
 
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.rpc.transport import LogPage
@@ -12,6 +14,7 @@ from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, HOUR, approval, rejection, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log
+from tests.harness.keys import key
 
 pytestmark = [pytest.mark.slow, pytest.mark.policy(log=witnessed_log("carol"))]
 
@@ -160,6 +163,48 @@ def test_an_unconfirmed_higher_threshold_does_not_confirm_a_veto(people: CliOrg)
     people.org.change(log=witnessed_log(threshold=3))
     people.org.submit_request()
     assert people.run("carol", f"{VETO} --json").json["unconfirmed"] == ["alice", "bob"]
+
+
+@pytest.mark.policy(log=witnessed_log())
+def test_a_withheld_higher_threshold_that_follows_a_veto_does_not_confirm_it(people: CliOrg) -> None:
+    withheld = people.org.propose(log=witnessed_log(threshold=3))
+    people.org.submit_request()
+    people.run("carol", VETO)
+    people.org.adopt(withheld)
+    assert people.run("carol", "show widget@1.0 --json").json["unconfirmed"] == ["alice", "bob"]
+
+
+@pytest.mark.policy(log=witnessed_log())
+def test_revoking_a_witness_key_does_not_hide_that_a_veto_is_too_late(people: CliOrg) -> None:
+    """The coordinator may have withheld another witness's cosignature of the release."""
+    org = people.org
+    revoked = (RevokedKey(id=key("bob/witness").id, good_until=org.state.witness_state.head),)
+    org.release(witness="bob")
+    agents = tuple(agent for agent in org.settings.agents if agent.name != "bob")
+    notes = replace(org.settings, agents=agents).to_json()
+    org.change(log=witnessed_log("alice carol"), notes=notes, revoked_keys=revoked)
+    org.cosign_checkpoint("alice carol")
+    org.submit_request()
+    assert "Too late" in people.run("carol", VETO, exit_code=3).text
+
+
+@pytest.mark.policy(log=witnessed_log("carol"))
+def test_a_submitted_veto_is_remembered_if_the_coordinator_is_down(people: CliOrg) -> None:
+    veto = rejection("dan", people.org.submit_request(), now(), ROLES)
+    write_transfer_file("in.transfer", [SignedItem(envelope=veto)])
+    people.link.is_down = True
+    people.run("carol", "submit in.transfer", exit_code=7)
+    people.link.is_down = False
+    assert "has not taken effect" in people.run("carol", WAIT, exit_code=3).text
+
+
+@pytest.mark.policy(log=witnessed_log("carol"))
+def test_a_submitted_approval_of_a_vetoed_release_is_not_a_stop(people: CliOrg) -> None:
+    late = approval("alice", people.org.submit_request(), now(), ROLES, "")
+    write_transfer_file("in.transfer", [SignedItem(envelope=late)])
+    people.run("carol", VETO)
+    people.run("carol", "submit in.transfer", exit_code=None)
+    assert "Confirmed." in people.run("carol", WAIT).text
 
 
 def test_a_submitted_approval_of_a_hidden_request_is_remembered(people: CliOrg) -> None:
