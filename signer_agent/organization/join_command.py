@@ -224,6 +224,9 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
         screen.command(f"To publish, keep this agent running, and add {all_of(tables)} to:", file)
         screen.command("Then check the setup:", agent.home.command("doctor"))
         return
+    if len(state.policy.lineage) > 1:  # The organization is not new, so its users have a trust file.
+        screen.command("To see the releases that are waiting for you:", agent.home.command("list"))
+        return
     screen.command(
         "Give your users a trust file through a channel that is separate from your downloads. To create it:",
         agent.home.command("policy show --trust trust.json"),

@@ -22,7 +22,7 @@ from signer_agent.agent import Agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
-from signer_agent.replica.errors import withheld_error
+from signer_agent.replica.errors import explain, withheld_error
 from signer_agent.replica.own_stops import find_effect, list_own_stops
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
@@ -113,7 +113,8 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         own, seconds_left = list_own_stops(agent.home), end - time.monotonic()
         proposed = (proposal.policy.digest for proposal in open_proposals(agent.pending_if_possible(), agent))
         if seconds_left > 0 and own.keys() & {*agent.state.open_ceremonies, *proposed}:
-            seconds = _MAX_RECEIPT_SECONDS  # A hold, revocation, or policy is still collecting signatures.
+            agent.warn("Your hold, revocation, or policy is still collecting signatures.", Severity.WAITING)
+            seconds = _MAX_RECEIPT_SECONDS
             continue
         _check_own_stops(agent, own)
         report = examine_stops(agent, newest_stops(agent))
@@ -157,7 +158,7 @@ def _sync(context: CommandContext, end: float, seconds: float) -> None:
         except QuorumsealError as error:
             if not error.code.startswith(_TRANSIENT_ERRORS) or time.monotonic() >= end:
                 raise
-            context.agent.warn("The coordinator did not return a usable response. Still waiting.")
+            context.agent.warn(f"{explain(error).reason}. Still waiting.")
             seconds = 0
             time.sleep(_PAUSE_SECONDS)
         else:

@@ -73,8 +73,8 @@ def not_cosigned_error(home: AgentHome) -> UserFacingError:
 
 def split_view_error(home: AgentHome) -> UserFacingError:
     """Return the error for a coordinator that has signed two contradictory checkpoints."""
-    reason = "The coordinator has signed two histories of the log (a split view), so this agent will not sign"
-    next_step = "Warn your colleagues; a new log is required. To export proof for the auditor and operator:"
+    reason = "The coordinator has signed two histories of the log (a split view), so a new log is required"
+    next_step = "This agent signs nothing else. Warn your colleagues, and export the proof for the auditor:"
     return UserFacingError("log.fork", reason, next_step, command=home.command(_EXPORT_LOG))
 
 
