@@ -49,6 +49,8 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 DATABASE: Final = Path("database")
 """The name by which messages and ``--discard`` refer to the current database."""
+_ANY_LOSS: Final = "*"
+"""A mark that halts the kept log even if the loss, such as a policy, has no version and no key."""
 _NEW_DATABASE: Final = Path("new-database")
 _DAMAGE: Final = ("coordinator.needs_restore", "coordinator.storage", "backup.unusable")
 
@@ -166,19 +168,22 @@ def _store_marks(target: Storage, head: LogHead, losses: Sequence[Loss], sources
 
     A backup's marks are not taken, because its editor could plant them. Nor may they vanish unnoticed.
     """
-    marks, in_backups = {name for loss in losses for name in (loss.release, *loss.keys) if name}, set[str]()
+    origin, in_backups = head.state.policy.log.origin.encode(), set[str]()
+    marks = {name for loss in losses for name in (_ANY_LOSS, loss.release, *loss.keys) if name}
     for source in sources:
         if source.storage is not None:
             with source.storage.reading() as reader:
-                is_database = source.name in (DATABASE, _NEW_DATABASE)
-                (marks if is_database else in_backups).update(*read_marks(reader, head.state))
+                found = marks if source.name in (DATABASE, _NEW_DATABASE) else in_backups
+                found.update(*read_marks(reader, head.state))
+                if reader.kv_items(DISCARDED_KIND).get(_ANY_LOSS) == origin:
+                    found.add(_ANY_LOSS)
     if in_backups - marks:
         reason = "Nothing was changed, because a backup was made while a recovery was discarding a history"
         next_step = "Name that history's files with --new-log and --discard again, or use an earlier backup."
         raise UserFacingError("backup.unusable", reason, next_step)
     with target.writing() as writer:
         for name in marks:
-            writer.kv_put(DISCARDED_KIND, name, head.state.policy.log.origin.encode())
+            writer.kv_put(DISCARDED_KIND, name, origin)
 
 
 class _Replayer:

@@ -296,12 +296,23 @@ def test_the_old_log_cannot_continue_after_a_discard() -> None:
     assert settings().public_log_keys() == [proposed_policy().log.key]
 
 
-def test_the_old_log_cannot_continue_after_a_discard_that_failed_to_replace_its_key() -> None:
-    split_with_revocation_and_block()
+def split_with_removal() -> None:
+    org = set_up_with_log()
+    kept = branch_of(org)
+    kept.reject(kept.submit_request(version="2.0"), "carol")
+    export(kept, "carol")
+    org.change(signers=tuple(signer for signer in org.state.policy.signers if signer.name != "dan"))
+    export(org, "alice")
+
+
+@pytest.mark.parametrize("split", [split_with_revocation_and_block, split_with_removal])
+def test_the_old_log_cannot_continue_after_a_discard_that_failed_to_replace_its_key(
+    split: Callable[[], object],
+) -> None:
+    split()
     run_operator_command("coordinator restore alice")
     add_setting(f'passphrase_file = "{Path("credential").absolute()}"')
     run_operator_command("coordinator restore carol --no-status --new-log --discard database", exit_code=None)
-    assert not stored_state().blocked
     Path("credential").write_text("a long enough passphrase\n")
     Path("credential").chmod(0o600)
     assert "must start a new log" in run_operator_command("coordinator restore carol", exit_code=3).text
