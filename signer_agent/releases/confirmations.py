@@ -23,6 +23,7 @@ from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
 from quorumseal.replay.vetoes import is_cancellation, is_veto
+from quorumseal.rules.break_glass import has_expired
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import agent_keys_of, holders_of, publishers_of
 from quorumseal.terminal.formatting import names_text
@@ -39,8 +40,6 @@ _PAUSE_SECONDS: Final = 0.1
 _RECEIPT_SECONDS: Final = 0.3
 """The longest poll of the log. A signing host's receipt does not end a poll."""
 _UNCONFIRMED: Final = "stop.unconfirmed"
-_ENDED: Final = (Validity.UNLISTED, Validity.LAPSED)
-"""A hold expires, and an unwitnessed release may have a bundle if the coordinator withholds cosignatures."""
 
 
 class StopReport(Frozen, kw_only=True):
@@ -169,7 +168,10 @@ def examine_stops(agent: Agent, stops: Sequence[StoredEntry], *, is_brief: bool 
         enough=needed if needed < len(missing) and all(one.names == missing for one in shortfalls) else None,
         approved=approved,
         is_in_finished_log=any(stop not in found for stop in stops),
-        cautions=tuple(f"{name}'s key is blocked, so it confirms nothing." for name in blocked),
+        cautions=(
+            *(f"{name}'s key is blocked, so it confirms nothing." for name in blocked),
+            *_witness_cautions(agent, stops),
+        ),
     )
 
 
@@ -185,7 +187,7 @@ def await_stops(agent: Agent, stops: Sequence[StoredEntry]) -> StopReport:
     for new in (LoggedPolicy.of(stop) for stop in stops if stop.entry.type is EntryType.POLICY):
         old = LoggedPolicy.of(agent.history.find(index_keys.POLICIES, newest=1, before=new.position)[0])
         unstarted |= _added_machines(old.policy, new.policy)
-        cautions += _cautions_about(agent, old.policy, new.policy)
+        cautions += _cautions_about(old.policy, new.policy)
     agent.time_budget.add(MAX_WAIT_SECONDS)
     while True:
         report = examine_stops(agent, stops, is_brief=True)
@@ -213,7 +215,9 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
         is_revoked = any(own.version == release.request.version and not own.until for own in revocations)
         # Only the approvals are recounted, because the coordinator may be withholding honest cosignatures.
         has_quorum = count(release.ceremony, release.policy, validity.void_keys).is_approved
-        if has_quorum and not is_revoked and validity.condition not in _ENDED:
+        # A hold expires, so it does not count as an end.
+        has_ended = is_revoked or has_expired(release.ceremony, agent.state.policy, at=now())
+        if has_quorum and not has_ended and validity.condition is not Validity.UNLISTED:
             return release.release
     return ""
 
@@ -255,12 +259,24 @@ def _added_machines(old: Policy, new: Policy) -> set[str]:
     return hosts | {agent.name for agent in agent_keys_of(new)} - {agent.name for agent in agent_keys_of(old)}
 
 
-def _cautions_about(agent: Agent, old: Policy, new: Policy) -> Iterator[str]:
+def _cautions_about(old: Policy, new: Policy) -> Iterator[str]:
     """Yield a warning for each risk of a policy change that no confirmation can rule out."""
     kept = {key.id for key in new.keys}
     hosts = (_host_text(key, old, "The former") for key in old.release_keys if key.key.id not in kept)
     for name in (*sorted({*publishers_of(old)} - {*publishers_of(new)}), *hosts):
         yield f"{name} cannot confirm its own removal. Shut it down, and revoke its credentials."
+
+
+def _witness_cautions(agent: Agent, stops: Sequence[StoredEntry]) -> Iterator[str]:
+    """Yield the risks of the last change of witnesses, unless all of the stops came after that change.
+
+    A coordinator could withhold such a policy, and log it just after a veto that the removed witnesses lack.
+    """
+    if (change := agent.state.stops.last_witness_change) < max(1, min(stop.position for stop in stops)):
+        return
+    logged = agent.history.find(index_keys.POLICIES, newest=2, before=change + 1)
+    old, new = (LoggedPolicy.of(stored).policy for stored in logged)
+    kept = {key.id for key in new.keys}
     removed = [witness_owner(witness.name) for witness in old.log.witnesses if witness.key.id not in kept]
     if len(removed) >= old.log.threshold:
         remaining = {witness_owner(witness.name) for witness in new.log.witnesses}

@@ -110,7 +110,7 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         _sync(context, end, seconds)
         if unlogged := agent.outbox.unlogged():  # The stop that the user is waiting for may be missing.
             raise agent.explain_unsent(unlogged[0], withheld_error())
-        own, seconds_left = list_own_stops(agent.home), end - time.monotonic()
+        own, seconds_left = list_own_stops(agent.home, agent.history), end - time.monotonic()
         proposed = (proposal.policy.digest for proposal in open_proposals(agent.pending_if_possible(), agent))
         if seconds_left > 0 and own.keys() & {*agent.state.open_ceremonies, *proposed}:
             agent.warn("Your hold, revocation, or policy is still collecting signatures.", Severity.WAITING)

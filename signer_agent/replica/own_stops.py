@@ -14,7 +14,7 @@ from pathlib import Path
 
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import load_ceremony, release_name
+from quorumseal.replay.ceremony_state import load_ceremony, release_name, request_in
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.system.files import replace_file
 from signer_agent.home.home import AgentHome
@@ -40,9 +40,12 @@ def remember_statement(home: AgentHome, statement: Statement, history: LogHistor
         remember_stop(home, request.request, "approval of a request that was not in the log")
 
 
-def list_own_stops(home: AgentHome) -> dict[str, Path]:
-    """Return the file of each remembered stop by digest."""
-    return {f"sha256:{file.name}": file for file in sorted(home.stops_directory.glob("[!.]*"))}
+def list_own_stops(home: AgentHome, history: LogHistory) -> dict[str, Path]:
+    """Return the file of each remembered stop by digest, except for unknown requests that were releases."""
+    files = {f"sha256:{file.name}": file for file in sorted(home.stops_directory.glob("[!.]*"))}
+    logged = (first for digest in files for first in history.find(index_keys.ceremony(digest))[:1])
+    releases = {request.digest for request in map(request_in, logged) if request.action.releases}
+    return {digest: file for digest, file in files.items() if digest not in releases}
 
 
 def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:

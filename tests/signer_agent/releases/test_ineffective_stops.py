@@ -200,11 +200,25 @@ def test_a_submitted_veto_is_remembered_if_the_coordinator_is_down(people: CliOr
 
 @pytest.mark.policy(log=witnessed_log("carol"))
 def test_a_submitted_approval_of_a_vetoed_release_is_not_a_stop(people: CliOrg) -> None:
+    people.run("carol", "list")
     late = approval("alice", people.org.submit_request(), now(), ROLES, "")
     write_transfer_file("in.transfer", [SignedItem(envelope=late)])
+    people.link.is_down = True
+    people.run("carol", "submit in.transfer", exit_code=7)
+    people.link.is_down = False
     people.run("carol", VETO)
     people.run("carol", "submit in.transfer", exit_code=None)
     assert "Confirmed." in people.run("carol", WAIT).text
+
+
+@pytest.mark.policy(log=witnessed_log())
+def test_a_veto_names_the_witnesses_that_a_withheld_policy_then_removes(people: CliOrg) -> None:
+    withheld = people.org.propose(log=witnessed_log("carol"))
+    people.org.submit_request()
+    people.run("carol", VETO)
+    people.org.adopt(withheld)
+    for command in VETO, WAIT:
+        assert "still accept alice and bob as witnesses" in people.run("carol", command).text
 
 
 def test_a_submitted_approval_of_a_hidden_request_is_remembered(people: CliOrg) -> None:
