@@ -370,8 +370,11 @@ def _repeat_finished_request(organization: RecoveryScenario, request: ReviewedRe
         " `approve --reapprove`.",
         "request repeated after its review was used",
     )
-    organization.attempt(reviewer, "approve --reapprove --yes")
+    # If the coordinator has kept the files for a publisher, the command downloads and reviews them again.
+    has_files = (
+        "The downloaded files match" in organization.attempt(reviewer, "approve --reapprove --yes").text
+    )
     Invariant.REVIEWS_COUNT_ONCE.check(
-        reviewer.name not in organization.open_approvers(reviewer, version),
+        reviewer.name not in organization.open_approvers(reviewer, version, only_renewed=has_files),
         f"{reviewer.name} approved version {version} again without a new review.",
     )

@@ -209,11 +209,12 @@ class RecoveryScenario:
         self.publish(version, signers)
         return version
 
-    def open_approvers(self, member: Member, version: str) -> set[str]:
+    def open_approvers(self, member: Member, version: str, *, only_renewed: bool = False) -> set[str]:
         """Return the names of everyone who has approved an open request for a version."""
         requests = self.attempt(member, f"show widget@{version} --json").json["record"]["requests"]
         seats = [seat for request in requests if request["is_open"] for seat in request["roles"]]
-        return {approval["signer"] for seat in seats for approval in seat["approvals"]}
+        approvals = (approval for seat in seats for approval in seat["approvals"])
+        return {approval["signer"] for approval in approvals if approval["is_renewed"] or not only_renewed}
 
     # Policies.
 
