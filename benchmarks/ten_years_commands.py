@@ -117,10 +117,11 @@ def _measure_join(org: GeneratedHistory) -> None:
     print("\nA new agent joins the old organization: seconds and MiB", flush=True)
     invitation = org.team.run(OPERATOR, f"coordinator invite {_JOINER} --json").json["invitation"]
     code = org.team.code_option(VETERAN)
-    joining, _ = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase {code} --yes")
+    joining, output = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase {code} --yes")
     listing, _ = _run(org, _JOINER, "list")
     mib = format_result(max(joining.mib, listing.mib), _MAX_JOIN_MIB, 0)
     print(f"  {'memory':12}{mib}  (join: {joining}; list: {listing})")
+    print(f"  {' '.join(output.split()).partition(' If you interrupt')[0]}")
     print(f"  The replica takes {org.home(_JOINER).replica_file.stat().st_size / 1e6:,.0f} MB.", flush=True)
 
 

@@ -996,7 +996,7 @@ type ReadLogResponse struct {
 	Checkpoint []byte `protobuf:"bytes,5,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	// Whether this is the final page, with no more entries in this log or in a successor log.
 	IsLastPage bool `protobuf:"varint,6,opt,name=is_last_page,json=isLastPage,proto3" json:"is_last_page,omitempty"`
-	// The total size of the entries in all of the organization's logs. It is zero on the final page. Nothing
+	// The estimated size of the entries in all of the organization's logs. It is zero on the final page. Nothing
 	// proves this figure, so use it only to show progress and to estimate the disk space that is needed.
 	HistoryBytes  uint64 `protobuf:"varint,7,opt,name=history_bytes,json=historyBytes,proto3" json:"history_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -622,7 +622,7 @@ class ReadLogResponse(_message.Message):
     is_last_page: _builtins.bool
     """Whether this is the final page, with no more entries in this log or in a successor log."""
     history_bytes: _builtins.int
-    """The total size of the entries in all of the organization's logs. It is zero on the final page. Nothing
+    """The estimated size of the entries in all of the organization's logs. It is zero on the final page. Nothing
     proves this figure, so use it only to show progress and to estimate the disk space that is needed.
     """
     @_builtins.property
