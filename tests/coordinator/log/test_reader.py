@@ -50,3 +50,13 @@ def test_reading_past_the_end_returns_the_next_log_or_the_latest_checkpoint(db_o
     for origin in (SECOND, "log.acme.example/3"):
         end = db_org.writer.reader.read_page(origin, 99)
         assert (end.origin, end.start, end.entries, end.checkpoint) == (SECOND, 2, (), db_org.checkpoint())
+
+
+def test_a_page_that_is_not_the_last_gives_the_size_of_the_history(
+    db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coordinator.log.reader.MAX_PAGE_ENTRIES", 2)
+    db_org.release()
+    first, *_, last = db_org.pages()
+    size = sum(len(stored.entry.data) for stored in db_org.store.entries)
+    assert (first.history_bytes, last.history_bytes) == (size, None)
