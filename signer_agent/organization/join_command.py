@@ -21,13 +21,14 @@ from quorumseal.policy.policy_edits import PolicyEditOptions
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
-from quorumseal.rpc.invitations import Invitation, read_invitation
+from quorumseal.rpc.invitations import Invitation
 from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
+from signer_agent.organization.introductions import split_invitation
 from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
 from signer_agent.organization.join_recovery import follow_recovery
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
@@ -78,9 +79,10 @@ def run(options: Options) -> int:
     home, screen = AgentHome.find(options.home), open_screen(as_json=options.json)
     is_air_gapped = bool(options.out or options.source)
     is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation = None if is_resuming else _read_invitation(options.line)
+    invitation, sent_code = (None, None) if is_resuming else _read_invitation(options.line)
     # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
-    is_code_sent = options.line not in (None, "-")
+    is_code_sent = options.line not in (None, "-") or options.code is None
+    options.code = options.code or (None if options.yes else sent_code)
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
         chosen = prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes)
@@ -112,10 +114,10 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_invitation(line: str | None) -> Invitation:
+def _read_invitation(line: str | None) -> tuple[Invitation, str | None]:
     if line in (None, "-"):
         line = ask("Enter your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
-    return read_invitation(line or "")
+    return split_invitation(line or "")
 
 
 def _sign_new_log(agent: Agent, options: Options) -> int | None:
