@@ -48,7 +48,7 @@ CHANGE_TEMPLATES: Final = {
     "deadline": "Change the approval deadline from {old:span} to {new:span}.",
     "calendar": "Change the business hours from {old:calendar} to {new:calendar}.",
     "approval_order": "Change the approval order to {new:order} (previously {old:order}).",
-    "max_extensions": "Change the maximum number of deadline extensions from {old} to {new}.",
+    "max_extensions": "Change the number of deadline extensions per person from {old} to {new}.",
     "veto_window": "Change the veto window for break-glass releases from {old:span} to {new:span}.",
     "report_within": "Change the time allowed for an incident report from {old:span} to {new:span}.",
     "break_glass_per_quarter": "Change the limit on break-glass releases from {old} to {new} per quarter.",

@@ -86,7 +86,7 @@ class CeremonyState(Frozen, kw_only=True):
     opening: LazyTally
     """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve.
 
-    Only the coordinator needs it, so replaying the log does not count it.
+    Replaying the log counts it only for a request that is extended.
     """
     chain: tuple[StoredEntry, ...]
     """The ceremony's entries: the request, each decision, and the commit or abort entry if there is one."""

@@ -62,24 +62,24 @@ def check_open(ceremony: CeremonyState) -> None:
     require(ending is None, "ceremony.ended", cause=str(ending), release=release)
 
 
+def who_may_extend(ceremony: CeremonyState) -> set[str]:
+    """Return the request's requesters, and the people who were eligible to approve it when it was made."""
+    approvers = {name for role_tally in ceremony.opening.value.seats for name in role_tally.awaited}
+    return (approvers & ceremony.policy.persons) | ceremony.request.requesters
+
+
 def _check_extension(
     extension: Extension, ceremony: CeremonyState, settings: PolicySettings | Unreadable
 ) -> None:
-    request, release = ceremony.request, ceremony.release
-    require(
-        extension.signer in request.requesters, "statement.not_allowed", cause="extension", release=release
-    )
+    request, release, signer = ceremony.request, ceremony.release, extension.signer
+    require(signer in who_may_extend(ceremony), "statement.not_allowed", cause="extension", release=release)
     # A replica that cannot read the limit follows the extensions that a newer coordinator has logged.
     # Otherwise it would show an open request as expired. ``check_readable`` refuses new extensions.
     if isinstance(settings, PolicySettings):
+        # The limit is per signer, so that one stolen key cannot use up everybody's extensions.
+        used = sum(earlier.signer == signer for earlier in ceremony.declarations(Extension))
         limit = settings.max_extensions
-        require(
-            len(ceremony.declarations(Extension)) < limit,
-            "statement.quota",
-            cause="extensions",
-            release=release,
-            limit=limit,
-        )
+        require(used < limit, "statement.quota", cause="extensions", release=release, limit=limit)
     earliest, latest = ceremony.deadline, request.expires
     is_in_range = earliest < extension.deadline <= latest
     require(

@@ -10,8 +10,8 @@ verifiers enforce it too. A hostile coordinator can therefore ignore a deadline,
    than the expiry.
 2. ``check_approval_in_time`` accepts approvals until the deadline. ``check_not_expired`` accepts rejections
    for as long as the request is open, because a break-glass veto window can extend past the deadline.
-3. Before the deadline, the requester can sign an extension. Every reader of the log must arrive at the same
-   deadline, so ``quorumseal.replay.extensions_and_reports`` checks extensions, and
+3. Before the deadline, the requester or any approver can sign an extension. Every reader of the log must
+   arrive at the same deadline, so ``quorumseal.replay.extensions_and_reports`` checks extensions, and
    ``CeremonyState.deadline`` includes them.
 4. If the quorum approves before the deadline, the request is committed at ``commits_at``. That is
    immediately, unless a break-glass release has to wait for vetoes (see ``break_glass``).

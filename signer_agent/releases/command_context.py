@@ -221,10 +221,10 @@ def add_statement_options(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:
+def add_deadline_option(parser: ArgumentParser, about: str) -> None:
     """Add ``--deadline``. The help text consists of ``about``, followed by examples of durations."""
     about += ", such as 12h, 2d, or 3bd (business days)"
-    parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
+    parser.add_argument("--deadline", type=_read_span, metavar="TIME", help=about)
 
 
 def _read_span(text: str) -> Duration:

@@ -10,6 +10,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.statements.calendar import Duration
 from quorumseal.statements.notes import Extension
+from quorumseal.statements.policy_settings import require_settings
 from quorumseal.system.business_time import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import (
@@ -22,22 +23,23 @@ from signer_agent.releases.release_argument import add_release_argument, describ
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\
-Extend the deadline of your request. The time that you specify is added to the
-current deadline. A ratification cannot be extended past the time at which its
-break-glass release expires.
+Extend the deadline of an open request that you made or can approve. The time is
+added to the current deadline. A ratification cannot be extended past the time
+at which its break-glass release expires.
 
+  quorumseal extend widget@1.0
   quorumseal extend widget@1.0 --deadline 2bd"""
 
 
 class Options(StatementOptions):
     """The options of ``quorumseal extend``."""
 
-    deadline: Duration
+    deadline: Duration | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    add_deadline_option(parser, "how much time to add", required=True)
+    add_deadline_option(parser, "how much time to add instead of the policy's deadline")
     add_statement_options(parser)
 
 
@@ -45,11 +47,17 @@ def run(options: Options) -> int:
     with open_context(options) as context:
         ceremony = context.choose(options.release, options.request, prefer_own=True)
         context.check_open(ceremony)
-        deadline = end_of(options.deadline, ceremony.deadline, context.agent.state.settings)
+        settings = require_settings(context.agent.state.policy)
+        deadline = end_of(options.deadline or settings.deadline, ceremony.deadline, settings)
+        until = context.record(options.release).verdict.ratify_by
+        if options.deadline is None:
+            limits = (
+                limit for limit in (ceremony.request.expires, until) if limit and limit > ceremony.deadline
+            )
+            deadline = min([deadline, *limits])
         draft = Extension(
             signer=context.name, signed_at=now(), request=ceremony.request.digest, deadline=deadline
         )
-        until = context.record(options.release).verdict.ratify_by
         if until and until < deadline and ceremony.request.action is Action.RELEASE:
             reason = f"The ratification is due by {time_text(until)}, when the break-glass release expires"
             next_step = "An extension cannot postpone that. To remind the approvers, run:"

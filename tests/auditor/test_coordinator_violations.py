@@ -152,7 +152,7 @@ ATTACKS = [
     (park_veto, "parked", "carol's rejection for widget@1.0 as a note"),
     (note_extension("rita", by="log"), "forged", "in rita's name"),
     (note_extension("rita", by="bob"), "forged", "in rita's name"),
-    (note_extension("bob", by="bob"), "note", "only the requester can extend"),
+    (note_extension("ci", by="ci"), "note", "only the requester or an approver can extend"),
     (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "a note that is invalid"),
     (
         lambda o: o.force("commit", None, force_approvals(o, o.submit_request())),

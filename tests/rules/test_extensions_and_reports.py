@@ -17,13 +17,14 @@ from tests.rules.submission_helpers import declares
     [
         ("rita", [4, 7], OK),
         ("ci", [4], OK),
-        ("alice", [4], "statement.not_allowed extension"),
+        ("alice", [4, 7], OK),
+        ("dan", [4, 5, 6], "statement.quota extensions"),
         ("rita", [3], "request.deadline extension"),
         ("rita", [8], "request.deadline extension"),
         ("rita", [4, 5, 6], "statement.quota extensions"),
     ],
 )
-def test_only_the_requester_can_extend_a_timeout_a_limited_number_of_times_up_to_the_expiry(
+def test_requesters_and_approvers_can_extend_a_deadline_a_limited_number_of_times_up_to_the_expiry(
     by: str, days: list[int], expected: str
 ) -> None:
     org = InMemoryOrg()
@@ -32,6 +33,27 @@ def test_only_the_requester_can_extend_a_timeout_a_limited_number_of_times_up_to
         declares(org, Extension, by, request=asked.digest, deadline=org.now + day * DAY) for day in days
     ]
     assert answers == [OK] * (len(days) - 1) + [expected]
+
+
+@pytest.mark.parametrize("by", ["rita", "ci"])
+def test_someone_who_neither_made_a_request_nor_can_approve_it_cannot_extend_it(by: str) -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request("alice")
+    deadline = org.ceremony_state_of(asked).deadline
+    refusal = declares(org, Extension, by, request=asked.digest, deadline=asked.expires)
+    assert (refusal, org.ceremony_state_of(asked).deadline) == ("statement.not_allowed extension", deadline)
+
+
+def test_one_approver_cannot_use_up_the_extensions_of_the_others() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    deadline = org.ceremony_state_of(asked).deadline
+    answers = [
+        declares(org, Extension, by, request=asked.digest, deadline=deadline + minutes * MINUTE)
+        for minutes, by in enumerate(["bob", "bob", "bob", "carol", "rita"], start=1)
+    ]
+    assert answers == [OK, OK, "statement.quota extensions", OK, OK]
+    assert org.ceremony_state_of(asked).deadline == deadline + 5 * MINUTE
 
 
 def test_an_extension_postpones_the_timeout_but_cannot_revive_an_expired_request() -> None:
@@ -46,6 +68,7 @@ def test_an_extension_postpones_the_timeout_but_cannot_revive_an_expired_request
     )
     org.wait(TICK)
     assert org.ceremony_state_of(asked).ending is EndReason.EXPIRED
+    assert declares(org, Extension, "bob", request=asked.digest, deadline=asked.expires) == "ceremony.expired"
 
 
 def test_reminders_are_limited_to_one_per_hour_and_ten_per_signer() -> None:

@@ -11,7 +11,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.calendar import BusinessCalendar, read_duration
-from quorumseal.statements.notes import Reminder, Report
+from quorumseal.statements.notes import Extension, Reminder, Report
 from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.system.business_time import plan_times
 from tests.harness.cli_org import CliOrg
@@ -174,10 +174,17 @@ def test_extend_adds_to_the_current_timeout_and_a_reminder_is_suggested_only_onc
     assert answer.out.endswith("quorumseal wait widget@1.0\n")
     people.run("rita", "extend widget@1.0 --deadline 2d", "yes")
     assert people.ceremony_states()[0].deadline == deadline + 2 * DAY
-    assert (
-        people.refused("bob", "extend widget@1.0 --deadline 1d").code_and_cause
-        == "statement.not_allowed extension"
-    )
+
+
+def test_an_approver_extends_by_the_deadline_of_the_policy_but_not_past_the_expiry(people: CliOrg) -> None:
+    request = people.org.submit_request("alice", expires=people.org.now + 14 * DAY)
+    deadline = people.ceremony_states()[0].deadline
+    people.run("bob", "extend widget@1.0 --yes")
+    assert deadline + 3 * DAY <= people.ceremony_states()[0].deadline <= deadline + 6 * DAY
+    people.org.declare(Extension, "dan", request=request.digest, deadline=request.expires - DAY)
+    people.run("bob", "extend widget@1.0 --yes")
+    assert people.ceremony_states()[0].deadline == request.expires
+    assert people.refused("rita", "extend widget@1.0").code_and_cause == "statement.not_allowed extension"
 
 
 def test_report_applies_to_the_break_glass_request_even_while_its_ratification_is_open(
