@@ -9,7 +9,7 @@ import pytest
 from coordinator.log.backup import write_backup
 from coordinator.log.log_import import import_log
 from coordinator.log.recovery import DATABASE, rebuild_database
-from coordinator.log.rollback_detector import find_rollback
+from coordinator.log.rollback_detector import DISCARDED_KIND, find_rollback
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
@@ -44,9 +44,13 @@ def roll_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool =
 
 
 def restore(db_org: DatabaseOrg, backup: Path) -> None:
+    """Put an old copy of the database in place, leaving no record of the loss, like a database tool."""
     with closing(Storage(db_org.database, "acme")) as storage:
         eventually(lambda: not storage.coordinators())
     rebuild_database(db_org.database, "acme", [backup], [DATABASE], at=db_org.now)
+    with closing(Storage(db_org.database, "acme")) as storage, storage.writing() as transaction:
+        for name in transaction.kv_items(DISCARDED_KIND):
+            transaction.kv_put(DISCARDED_KIND, name, None)
 
 
 def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
