@@ -299,7 +299,7 @@ def report_proposal(
     else:
         waiting_for = awaited_text(missing_signatures(proposal, state))
         screen.say(Severity.WAITING, f"You signed the proposal. It is waiting for {waiting_for}.")
-        if proposal.policy.log.origin != state.policy.log.origin:
+        if proposal.policy.log.key != state.policy.log.key:  # Only a recovery replaces the log key.
             screen.command("If the operator has sent them an invitation, they run:", "quorumseal join -")
         screen.command(
             "Ask them to run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}"
