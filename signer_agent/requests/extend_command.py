@@ -23,9 +23,9 @@ from signer_agent.releases.release_argument import add_release_argument, describ
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\
-Extend the deadline of an open request that you made or can approve. The time is
-added to the current deadline. A ratification cannot be extended past the time
-at which its break-glass release expires.
+Extend the deadline of an open request that you made or can approve. The time
+is added to the current deadline. A ratification cannot be extended past the
+time at which its break-glass release expires.
 
   quorumseal extend widget@1.0
   quorumseal extend widget@1.0 --deadline 2bd"""
@@ -39,7 +39,7 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    add_deadline_option(parser, "how much time to add instead of the policy's deadline")
+    add_deadline_option(parser, "add this much time instead of the policy's deadline")
     add_statement_options(parser)
 
 

@@ -117,7 +117,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using request' -l json -d 'print th
 complete -c quorumseal -n '_shtab_quorumseal_using request; and test $_shtab_quorumseal_npos -ge 1' -ka "(__fish_complete_path (commandline -ct))" -d 'a release file, or a directory of release files'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a extend -d 'Extend a request'"'"'s deadline'
 complete -c quorumseal -n '_shtab_quorumseal_using extend' -s h -l help -d 'show this help message and exit'
-complete -c quorumseal -n '_shtab_quorumseal_using extend' -l deadline -x -d 'how much time to add instead of the policy'"'"'s deadline, such as 12h, 2d, or 3bd (business days)'
+complete -c quorumseal -n '_shtab_quorumseal_using extend' -l deadline -x -d 'add this much time instead of the policy'"'"'s deadline, such as 12h, 2d, or 3bd (business days)'
 complete -c quorumseal -n '_shtab_quorumseal_using extend' -l request -x -d 'the ID of the request, if the release has more than one'
 complete -c quorumseal -n '_shtab_quorumseal_using extend' -l yes -d 'skip confirmation prompts (does not accept warnings)'
 complete -c quorumseal -n '_shtab_quorumseal_using extend' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
