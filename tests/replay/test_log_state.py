@@ -176,7 +176,7 @@ def test_an_unknown_forged_misplaced_or_invalid_note_does_not_change_the_state()
         (sign(longer, "rita alice"), asked),
         (sign(longer, "rita"), other),
         (sign(longer, "rita"), None),
-        (sign(replace(longer, signer="alice"), "alice"), asked),
+        (sign(replace(longer, signer="ci"), "ci"), asked),
         (sign(replace(longer, request=FOREIGN), "rita"), replace(asked, digest=FOREIGN)),
         (sign(block, "alice"), None),
         (sign(block, "carol"), asked),
