@@ -2,6 +2,7 @@
 """Runs the guides for phone approvals, notifications, the dashboard, and timestamps."""
 
 import json
+import os
 import re
 import shutil
 from base64 import urlsafe_b64decode
@@ -89,7 +90,8 @@ def test_the_guide_to_timestamps_ends_with_a_verified_timestamp(team: ProcessOrg
     with authority.serving() as url:
         restart_with(team, guide.block("toml").replace("https://clock.example/tsa", url))
         team.release("1.0", approvers="bob")
-        eventually(lambda: any(data.rglob("commit.tsr")))
+        # Unlike rglob, os.walk ignores a draft directory that disappears during the search.
+        eventually(lambda: any("commit.tsr" in files for _, _, files in os.walk(data)))
         guide.run("alice", "quorumseal fetch")
     shutil.copy(alice / ".quorumseal/trust.json", alice)
     guide.run("alice", "quorumseal verify")

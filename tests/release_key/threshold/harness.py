@@ -88,6 +88,7 @@ class ThresholdHarness:
         self.papers = {KEY.id: write_message(MADE)}
         self.troubles: dict[str, str] = {}
         self.handlers: dict[str, CallHandler] = {}
+        self._turn = threading.Lock()  # The holders read and cosign one log in memory, which has no lock.
         self.keeper = ThresholdKeyManager(cast(ServiceContext, self))
         self.name_holders(HOLDERS)
         for name in HOLDERS.split():
@@ -154,11 +155,10 @@ class ThresholdHarness:
                 calls.append(self.call(name, HOLDER_POLL_RPC, write_message(holder.next_poll(answer))))
                 while not (stop.is_set() or wait(calls[-1:], 0.02).done):
                     pass
-                answer = (
-                    change(respond_or_refuse(holder, calls[-1].result(MAX_WAIT_SECONDS), print))
-                    if calls[-1].done()
-                    else None
-                )
+                if calls[-1].done():
+                    with self._turn:
+                        honest = respond_or_refuse(holder, calls[-1].result(MAX_WAIT_SECONDS), print)
+                    answer = change(honest)
 
     def work_until(self, holds: Callable[[], object]) -> None:
         def work_unless_done() -> bool:
