@@ -82,7 +82,7 @@ def run(options: Options) -> int:
     invitation, sent_code = (None, None) if is_resuming else _read_invitation(options.line)
     # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
     is_code_sent = options.line not in (None, "-") or options.code is None
-    options.code = options.code or (None if options.yes else sent_code)
+    options.code = sent_code if options.code is None and not options.yes else options.code
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
         chosen = prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes)
