@@ -95,7 +95,9 @@ def _suggest_target(product: str, registry: str, package: str) -> Target:
         stem = re.sub(r"[-_.]+", "_", package).lower()
         files = stem + "-{version}-*.whl", stem + "-{version}.tar.gz"
     name, location = f"{product}-{registry}", f"{registry}:{package}"
-    return Target(name=name, product=product, files=files, location=location, publisher="publisher")
+    return Target(
+        name=name, product=product, files=files, location=location, publisher="publisher", break_glass=True
+    )
 
 
 def enroll_job_machine(transaction: Transaction, settings: CoordinatorSettings, voucher: PrivateKey) -> None:

@@ -226,7 +226,9 @@ def target_text(target: Target) -> str:
         emergencies = " The monitor accepts break-glass releases there." if target.break_glass else ""
         return f"No publisher delivers {files}{place}.{emergencies}{tags}"
     when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
-    emergencies = " This includes break-glass releases." if target.break_glass else ""
+    emergencies = " Emergency releases are not published there."
+    if target.break_glass:
+        emergencies = " Emergency releases are published too, which cannot be undone."
     return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}{tags}"
 
 

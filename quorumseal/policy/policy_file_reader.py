@@ -229,7 +229,7 @@ def _read_target(name: str, fields: FieldReader) -> Target:
     flags = "manual", "break_glass", "tags_start_requests"
     fields.require_known("product", "files", "staging", "location", "publisher", *flags)
     given = {setting: fields.value(setting) for setting in fields.names()}
-    target = Target.read(FieldReader({"files": [], **given, "name": name}, fields.where))
+    target = Target.read(FieldReader({"files": [], "break_glass": True, **given, "name": name}, fields.where))
     if (kind := str(target.location).partition(":")[0]) in REMOVED_LOCATION_KINDS:
         raise FormatError(f"the target {target.name} has a {kind}: location, which is no longer supported")
     # A setting that is false is omitted, so that each target has only one signed form.

@@ -110,7 +110,7 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # location = "pypi:widget"  # Optional. Approvers and the monitor use it.
 # publisher = "publisher"   # Optional. A machine with the role "publishers".
 # manual = false            # If true, wait for "quorumseal publish".
-# break_glass = false       # If true, break-glass releases belong here too.
+# break_glass = true        # If false, emergency releases do not go here.
 # tags_start_requests = false  # If true, the monitor ignores new Git tags.
 {targets}
 # The business hours that are used to calculate deadlines. Write the time zone
@@ -184,8 +184,10 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
 
 
 def _target_table(target: Target) -> str:
-    settings = (pair for pair in target.to_json().items() if pair[0] != "name" and pair[1])
-    return f"\n[targets.{_key(target.name)}]\n{_lines(settings)}"
+    settings = {name: value for name, value in target.to_json().items() if name != "name" and value}
+    # An omitted break_glass means false in a signed policy, but true in the file.
+    settings["break_glass"] = bool(target.break_glass)
+    return f"\n[targets.{_key(target.name)}]\n{_lines(settings.items())}"
 
 
 def _expires(at: datetime | None) -> str:

@@ -148,7 +148,10 @@ class Target(JsonObject):
     manual: bool | None = None
     """Whether the publisher waits for ``quorumseal publish`` even when the approvals are recent."""
     break_glass: bool | None = None
-    """Whether break-glass releases belong here, so the publisher delivers and the monitor accepts them."""
+    """Whether break-glass releases belong here, so the publisher delivers and the monitor accepts them.
+
+    The default in ``policy.toml`` is true, but an absent signed value means false.
+    """
     staging: str | None = None
     """For an image target, which has no ``files``, the repository to which CI pushes the candidates."""
     tags_start_requests: bool | None = None

@@ -33,7 +33,10 @@ files = ["widget-{{version}}.tar.gz"]
 location = "pypi:widget"
 publisher = "ci"
 """
-TARGET = "When a release is approved, ci delivers widget-{version}.tar.gz of widget to pypi:widget."
+TARGET = (
+    "When a release is approved, ci delivers widget-{version}.tar.gz of widget to pypi:widget. "
+    "Emergency releases are published too, which cannot be undone."
+)
 
 
 def differences(old: str, new: str) -> list[tuple[str, bool]]:
@@ -44,7 +47,7 @@ def differences(old: str, new: str) -> list[tuple[str, bool]]:
 
 
 def test_targets_survive_a_round_trip() -> None:
-    more = 'manual = true\nbreak_glass = true\n[targets."a.b"]\nproduct = "gadget"\nfiles = ["b", "a/*"]\n'
+    more = 'manual = true\nbreak_glass = false\n[targets."a.b"]\nproduct = "gadget"\nfiles = ["b", "a/*"]\n'
     config = read_policy_config(WITH + more)
     assert read_policy_config(write_policy_config(config)) == config
     assert [target.name for target in config.settings.targets or ()] == ["a.b", "widget-pypi"]
@@ -75,7 +78,15 @@ def test_a_target_keeps_its_product_and_location(between: str, was: str, now: st
 
 
 def test_a_setting_that_is_false_is_the_same_as_an_omitted_setting() -> None:
-    assert read_policy_config(WITH + "manual = false\nbreak_glass = false\n") == read_policy_config(WITH)
+    assert read_policy_config(WITH + "manual = false\n") == read_policy_config(WITH)
+
+
+@pytest.mark.parametrize(
+    ("line", "signed"), [("", True), ("break_glass = true", True), ("break_glass = false", "absent")]
+)
+def test_a_target_gets_emergency_releases_unless_it_opts_out(line: str, signed: object) -> None:
+    (target,) = read_policy_config(WITH + line).settings.targets or ()
+    assert target.to_json().get("break_glass", "absent") == signed
 
 
 def test_the_example_in_the_comments_is_valid() -> None:
@@ -104,7 +115,7 @@ def test_adding_and_removing_a_target_are_both_marked_as_weakening() -> None:
         ('location = "pypi:widget"', ""),
         ('publisher = "ci"', ""),
         ('publisher = "ci"', 'publisher = "ci"\nmanual = true'),
-        ('publisher = "ci"', 'publisher = "ci"\nbreak_glass = true'),
+        ('publisher = "ci"', 'publisher = "ci"\nbreak_glass = false'),
     ],
 )
 def test_a_change_to_any_target_field_is_displayed_and_marked_as_weakening(was: str, now: str) -> None:
@@ -172,8 +183,9 @@ def test_the_machine_signer_of_a_ci_job_cannot_be_a_publisher(roles: str) -> Non
 )
 def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening(added: str, text: str) -> None:
     monitored = WITH.replace('publisher = "ci"', "").replace("pypi:widget", "git:https://acme.example/widget")
-    ((change, weakens),) = differences(monitored, monitored + added)
+    strict = monitored + added.replace("true", "false")
+    ((change, weakens),) = differences(strict, monitored + added)
     assert (weakens, change.count(text), text in change.partition("Old target")[0]) == (True, 1, True)
     config = read_policy_config(monitored + added)
     assert read_policy_config(write_policy_config(config)) == config
-    assert read_policy_config(monitored + added.replace("true", "false")) == read_policy_config(monitored)
+    assert read_policy_config(write_policy_config(read_policy_config(strict))) == read_policy_config(strict)
