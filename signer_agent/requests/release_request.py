@@ -15,7 +15,6 @@ from quorumseal.errors import UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
-from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.notes import find_ticket, request_notes, require_readable
@@ -24,8 +23,8 @@ from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, parse_release
 from signer_agent.releases.release_history import approved_releases
-from signer_agent.releases.suggestions import suggest_release
 from signer_agent.requests.drafts import RequestParams
+from signer_agent.requests.reuse import choose_reused_request, describe_origin
 from signer_agent.requests.submission import NewRequestOptions, submit_request
 from signer_agent.review.evidence import assign_file_names, gather_evidence
 from signer_agent.review.local_artifacts import (
@@ -78,12 +77,13 @@ def request_release(
     """
     release = options.release or parse_release("")
     with open_context(options) as context, private_directory() as directory:
-        download, uploads = options.download, {}
+        download, uploads, origin = options.download, {}, None
         if options.files or options.image:
             files, artifacts = collect_artifacts(options)
             uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
         else:
-            earlier = _find_earlier_request(context, release).request
+            reused = choose_reused_request(context.agent, release, action, yes=options.yes)
+            earlier, origin = reused.request, describe_origin(reused)
             artifacts = earlier.artifacts
             download = download or require_readable(request_notes(earlier)).download
             files = gather_files(earlier, None, ArtifactSources(), context.agent, directory)
@@ -101,6 +101,7 @@ def request_release(
             lift=lift,
             on_behalf_of=person,
             uploads=uploads,
+            origin=origin,
         )
         return submit_request(context, params, files, options, directory)
 
@@ -159,24 +160,6 @@ def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
         for (name, found), file in zip(named.items(), hashes, strict=True)
     )
     return LocalArtifacts(hashed=tuple(hashed))
-
-
-def _find_earlier_request(context: CommandContext, release: ReleaseId) -> CeremonyState:
-    """Return the request whose files should be reused: the last approved one, or else the signer's own.
-
-    A request that a machine signer made on this person's behalf does not count as their own, because a
-    compromised machine signer could claim to act for anyone.
-    """
-    of_version = ceremonies_of(context.agent.history, *release)
-    ceremonies = [ceremony for ceremony in of_version if ceremony.request.action.releases]
-    approved = [ceremony for ceremony in ceremonies if ceremony.is_committed]
-    if known := approved or [ceremony for ceremony in ceremonies if ceremony.request.signer == context.name]:
-        return known[-1]
-    reason = f"No files were specified for {release}"
-    next_step = (
-        f"{suggest_release(context.agent, release)}List the files, or their directory, after the release."
-    )
-    raise UserFacingError("usage.arguments", reason, next_step)
 
 
 def _read_url(text: str) -> str:

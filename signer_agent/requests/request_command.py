@@ -39,7 +39,7 @@ also signs your approval. To resume an upload, run the same command again.
   quorumseal request widget@1.0 widget.tar.gz
   quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
 
-To request the same files again, for example to ratify a break-glass release:
+To request the same files again, for example after a request has expired:
 
   quorumseal request widget@1.0
 

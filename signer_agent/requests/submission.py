@@ -195,7 +195,8 @@ def _draw_request(
     rule = state.policy.find_rule(request.action, request.product)
     assert rule is not None  # noqa: S101 - the caller has checked that the policy allows this request
     screen.say(Severity.WAITING, _heading(request, rule))
-    screen.facts(facts := [*_facts(request, rule, state, ratify_by)])
+    origin = [("Files from", params.origin)] if params.origin else []
+    screen.facts(facts := [*origin, *_facts(request, rule, state, ratify_by)])
     if params.reason is not None:
         screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
     if findings:

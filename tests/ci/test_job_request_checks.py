@@ -343,13 +343,52 @@ def test_approving_a_persons_request_does_not_contact_the_oidc_issuer(
     assert issuer.calls == 0
 
 
+@pytest.mark.parametrize("line", ["request widget@1.0", "break-glass widget@1.0 --reason Hurry."])
+@pytest.mark.parametrize(
+    "forgery", ["no token", "other files", "withheld", "emergency", "approved emergency", "late", "no job"]
+)
 def test_a_new_request_never_takes_its_files_from_a_forged_job_request(
+    people: CliOrg, issuer: FakeOidcIssuer, line: str, forgery: str
+) -> None:
+    org, token = people.org, mint_token(people, issuer)
+    worm = {"artifacts": (subject(ARTIFACT, b"worm"),)}
+    changes: dict[str, Any] = worm if forgery in ("other files", "no job") else {}
+    if forgery.endswith("emergency"):
+        changes = {"action": "break-glass"}
+    if forgery == "late":
+        org.now += HOUR
+    forged = log_job_request(
+        people, issuer, {TOKEN_FILE: None if forgery == "no token" else token}, **changes
+    )
+    if forgery == "withheld":
+        people.link.attachments.clear()
+    if forgery == "approved emergency":
+        org.approve(forged)
+        org.wait(org.settings.veto_window)
+        assert org.ceremony_state_of(forged).is_committed
+    else:
+        org.force("abort", {"ending": "expired"}, forged)
+    if forgery == "no job":
+        org.change(notes=SETTINGS.to_json())
+    assert "no valid token proves" in people.refused("bob", f"{line} --yes", exit_code=2).text
+
+
+def test_the_pusher_can_reuse_the_files_of_an_expired_job_request_whose_token_has_expired_too(
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
-    people.build(b"worm")
-    log_job_request(people, issuer, {TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
-    for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
-        assert "No files were specified" in people.refused("bob", f"{line} --yes", exit_code=2).text
+    people.org.force("abort", {"ending": "expired"}, log_job_request(people, issuer))
+    assert "Only bob can reuse them" in people.refused("alice", "request widget@1.0", exit_code=2).text
+    assert "The request by ci for bob on" in people.run("bob", "request widget@1.0 --yes").text
+    assert people.ceremony_states()[-1].request.artifacts == ASK.artifacts
+
+
+def test_the_files_of_a_job_request_are_not_reused_after_a_key_of_the_pusher_is_blocked(
+    people: CliOrg, issuer: FakeOidcIssuer
+) -> None:
+    people.org.force("abort", {"ending": "expired"}, log_job_request(people, issuer))
+    people.org.block("bob", "alice carol")
+    refused = people.refused("alice", "request widget@1.0", exit_code=2)
+    assert "a key of bob, who requested them, was blocked or removed" in refused.text
 
 
 def test_a_job_request_that_claims_to_supersede_a_persons_request_is_refused(

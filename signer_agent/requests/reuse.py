@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides whose files a new request takes if the requester lists none, for example after an expiry.
+
+The new request carries the signature of a person who did not build the files, and it has no CI token. These
+checks prevent an attacker from getting that signature by planting a request and letting it expire. The
+attacker may be a thief with a stolen key, or a malicious coordinator, which holds the key of every CI job.
+
+Every earlier request for the version must list the same files. The files therefore come from whoever made the
+first request, no matter who repeated or escalated it later.
+"""
+
+from collections.abc import Sequence
+
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.policy import Action
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.terminal.times import time_text
+from signer_agent.agent import Agent
+from signer_agent.releases.release_argument import ReleaseId
+from signer_agent.releases.suggestions import suggest_release
+from signer_agent.review.evidence import read_evidence
+from signer_agent.review.review import check_job_token
+
+
+def choose_reused_request(agent: Agent, release: ReleaseId, action: Action, *, yes: bool) -> CeremonyState:
+    """Return the earlier request whose files a new request takes. The caller must not upload those files.
+
+    Args:
+        agent: The requester's agent.
+        release: The version to request.
+        action: The action of the new request.
+        yes: Whether ``--yes`` was given, in which case nobody reads whose files they are.
+
+    Raises:
+        UserFacingError: There is no such request, or its files must not be reused.
+    """
+    earlier = [found for found in ceremonies_of(agent.history, *release) if found.request.action.releases]
+    regular = [ceremony for ceremony in earlier if ceremony.request.action is Action.RELEASE]
+    if approved := [ceremony for ceremony in regular if ceremony.is_committed]:
+        return approved[-1]
+    if not earlier:
+        next_step = f"{suggest_release(agent, release)}List the files, or their directory, after the release."
+        raise UserFacingError("usage.arguments", f"No files were specified for {release}", next_step)
+    first = earlier[0]
+    if obstacle := (
+        _find_objection(agent, earlier)
+        or _find_untrusted_requester(agent, earlier)
+        or _find_unproved_job(agent, first)
+        or _find_other_author(agent, first, action, yes=yes)
+    ):
+        reason = f"The earlier files of {release} cannot be reused, because {obstacle}"
+        next_step = "List your own copies of the files after the release."
+        if first.request.on_behalf_of is not None:
+            next_step = "Rerun the CI job, or list your own copies of the files after the release."
+        raise UserFacingError("usage.arguments", reason, next_step)
+    return first
+
+
+def describe_origin(reused: CeremonyState) -> str:
+    """Say whose files a new request takes, for the prompt of that request."""
+    request = reused.request
+    author = f"{request.signer} for {request.on_behalf_of}" if request.on_behalf_of else request.signer
+    return f"The request by {author} on {time_text(reused.chain[0].entry.at)}"
+
+
+def _find_objection(agent: Agent, earlier: Sequence[CeremonyState]) -> str | None:
+    for ceremony in earlier:
+        request = ceremony.request
+        if ceremony.has_rejection or agent.outbox.lost_rejections(request):
+            return "a request for this version was rejected or canceled"
+        if set(request.artifacts) != set(earlier[0].request.artifacts):
+            return "the requests for this version list different files"
+        if not ceremony.ending and request.action is Action.RELEASE and request.signer != agent.settings.name:
+            return f"the request by {request.signer} is still open"
+    return None
+
+
+def _find_untrusted_requester(agent: Agent, earlier: Sequence[CeremonyState]) -> str | None:
+    """Check each request's key, and all keys of the person for whom a machine made the request.
+
+    A thief who has that person's laptop can also push a tag, and then needs no signing key.
+    """
+    policy = agent.state.policy
+    stopped = agent.state.blocked.union(key.id for key in policy.revoked_keys)
+    trusted = {signer.name: {key.id for key in signer.keys} - stopped for signer in policy.signers}
+    for ceremony in earlier:
+        request, key = ceremony.request, ceremony.ceremony.request_key
+        if not ceremony.opening.value.request_is_valid:
+            return f"the policy did not allow the request by {request.signer}"
+        pushers = (signer for signer in ceremony.policy.signers if signer.name == request.on_behalf_of)
+        for name, keys in (request.signer, (key,)), *((pusher.name, pusher.keys) for pusher in pushers):
+            if name not in trusted or any(used.id not in trusted[name] for used in keys):
+                return f"a key of {name}, who requested them, was blocked or removed"
+    return None
+
+
+def _find_unproved_job(agent: Agent, first: CeremonyState) -> str | None:
+    """Require a token, valid when the request was logged, unless a person or this signer made the request.
+
+    The absence of an error is not enough. No token is checked for a job that the policy no longer lists, or
+    for a request that was committed, and the coordinator still has the key in both cases.
+    """
+    request = first.request
+    if request.signer in first.policy.persons or request.signer == agent.settings.name:
+        return None
+    token = check_job_token(agent, request, read_evidence(agent, first))
+    if token.source is not None:
+        return None
+    detail = f". {token.error.reason}" if token.error else ""
+    return f"no valid token proves that a CI job requested them{detail}"
+
+
+def _find_other_author(agent: Agent, first: CeremonyState, action: Action, *, yes: bool) -> str | None:
+    """Prevent an expiry from turning the author of the files into one of their approvers."""
+    request = first.request
+    if agent.settings.name in request.requesters:
+        return None
+    author = request.on_behalf_of or request.signer
+    rules = (agent.state.policy.find_rule(needed, request.product) for needed in (Action.RELEASE, action))
+    if any(rule is not None and not rule.requester_counts for rule in rules):
+        return f"{author} requested them and must not become their approver. Only {author} can reuse them"
+    return f"{author} requested them, and --yes reuses only your own files" if yes else None
