@@ -25,8 +25,8 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.terminal.formatting import names_text
 
-_BASELINE: Final = "baseline"
-"""The code of the finding that names the earlier release that the files were compared with."""
+_BASELINE: Final = ("baseline", "no-baseline")
+"""The codes of the findings that say which earlier release the files were compared with."""
 
 
 def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
@@ -123,7 +123,7 @@ def _is_compared(finding: Finding) -> bool:
     Findings about other approvers are not compared, because they depend on the order of the approvals.
     """
     is_own = finding.code not in (COLLEAGUE_WARNED, "rejected")
-    return finding.code == _BASELINE or (finding.is_warning and is_own)
+    return finding.code in _BASELINE or (finding.is_warning and is_own)
 
 
 def _approvals_of(ceremony: CeremonyState) -> list[SignedDecision]:

@@ -13,7 +13,7 @@ from quorumseal.interop.oidc_token import JobRequestParams, check_token, fetch_k
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import JOB_PROVED, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.notes import TOKEN_FILE, request_notes, require_readable
 from quorumseal.statements.policy_settings import PolicySettings
@@ -69,7 +69,9 @@ def check_job(
     message = (
         f"{job.host} confirms: {push.person} {verb} v{request.version}, and the job requested these files"
     )
-    return Finding(code="job", severity=Severity.PROVED, message=message, details=(f"commit {push.commit}",))
+    return Finding(
+        code=JOB_PROVED, severity=Severity.PROVED, message=message, details=(f"commit {push.commit}",)
+    )
 
 
 def _error(reason: str) -> UserFacingError:

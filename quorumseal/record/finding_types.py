@@ -22,6 +22,9 @@ MAX_FINDING_CHARS: Final = 200
 MAX_FINDINGS_BYTES: Final = 256 << 10
 COLLEAGUE_WARNED: Final = "colleague-warned"
 """The code of the finding with which an approver acknowledges warnings that only other signers reported."""
+BY_MACHINE: Final = "by-machine"
+JOB_PROVED: Final = "job"
+"""The code of the finding that says what a CI job's token proves. It replaces the claim ``BY_MACHINE``."""
 CANNOT_SHOW: Final = "cannot-show"
 NOT_INSPECTED: Final = "not-inspected"
 FILE_LISTS: Final = (CANNOT_SHOW, NOT_INSPECTED)

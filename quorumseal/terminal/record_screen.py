@@ -21,8 +21,10 @@ from quorumseal.kernel.policy import Action
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.finding_types import (
+    BY_MACHINE,
     COLLEAGUE_WARNED,
     DISCARDED,
+    JOB_PROVED,
     Finding,
     arrange_findings,
     as_unverified_claim,
@@ -36,7 +38,7 @@ from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.terminal.delivery_text import delivery_summary, describe_delivery
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
-from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.screen import MAX_QUOTED_LINES, Screen
 from quorumseal.terminal.summary_line import (
     Viewer,
     awaited_text,
@@ -55,6 +57,8 @@ MAX_SHOWN_EVENTS: Final = 30
 MAX_INFORMATIONAL_FINDINGS: Final = 4
 MAX_FINDINGS_WITH_QUOTES: Final = 5
 """Both limits apply per group of signers, so that one signer cannot push other output off the screen."""
+_USUAL_LIMITS: Final = ("downloaded", "no-baseline", "not-judged")
+_LABEL_COLUMNS: Final = len("Requested by")
 
 
 def draw_record(
@@ -87,7 +91,13 @@ def draw_record(
 
 
 def draw_review(
-    screen: Screen, record: ReleaseRecord, viewer: Viewer, request: str, found: Sequence[Finding]
+    screen: Screen,
+    record: ReleaseRecord,
+    viewer: Viewer,
+    request: str,
+    found: Sequence[Finding],
+    *,
+    with_facts: bool = False,
 ) -> None:
     """Draw the screen that an approver reads before approving or rejecting a request.
 
@@ -97,33 +107,64 @@ def draw_review(
         viewer: The approver.
         request: The digest of the request under review.
         found: The findings from the approver's own computer.
+        with_facts: Whether to include the findings that are only general information.
     """
     reviewed, own = record.request(request), arrange_findings(found)
     screen.say(*request_line(record, reviewed, viewer))
     if request != record.main_request or record.verdict.state is not ReleaseState.WAITING:
         screen.say(*verdict_line(record, viewer))
     seen = set(map(as_unverified_claim, own))
-    from_others = [shared for shared in reviewed.findings if shared.finding not in seen]
+    # A colleague's finding can be about an earlier request for the same files, and name someone else.
+    is_proved = any(finding.code == JOB_PROVED for finding in own)
+    from_others = [
+        shared
+        for shared in reviewed.findings
+        if shared.finding not in seen
+        and (with_facts or shared.finding.severity is not Severity.FACT)
+        and (
+            shared.finding.is_warning or not is_proved or shared.finding.code not in (JOB_PROVED, BY_MACHINE)
+        )
+    ]
     firsthand = (finding for finding in own if finding.code != COLLEAGUE_WARNED or not from_others)
-    _draw_warning_count(screen, [*firsthand, *(shared.finding for shared in from_others)], reviewed)
+    _draw_warning_count(screen, [*firsthand, *(shared.finding for shared in from_others)])
     _draw_exceptions(screen, reviewed)
-    _draw_request_contents(screen, reviewed)
+    _draw_request_contents(screen, reviewed, viewer, is_proved=is_proved)
     if reviewed.ratifies:
         _draw_reports(screen, record)
     # Other signers' findings come first, so that they cannot push the local findings off the screen.
     draw_shared_findings(screen, map(reviewed.without_passkey_signers, from_others), viewer.name)
-    if own:
+    draw_own_findings(
+        screen, own, heading="Findings on this computer" if from_others else "", with_facts=with_facts
+    )
+    if SANDBOX_NOTICE and own and reviewed.action.releases:
+        screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
+    _draw_unreported_warnings(screen, reviewed, own, viewer)
+
+
+def draw_own_findings(
+    screen: Screen, found: Sequence[Finding], *, heading: str = "", with_facts: bool = False
+) -> None:
+    """Draw the local findings before a prompt. The limits that most reviews have share the last line."""
+    arranged = arrange_findings(found)
+    limits = [
+        finding
+        for code in _USUAL_LIMITS
+        for finding in arranged
+        if finding.code == code and not finding.is_warning and not finding.details
+    ]
+    shown = [
+        finding
+        for finding in arranged
+        if finding not in limits and (with_facts or finding.severity is not Severity.FACT)
+    ]
+    if shown or limits:
         screen.line()
-        screen.line("Findings on this computer")
-        draw_findings(screen, own)
-        if SANDBOX_NOTICE and reviewed.action.releases:
-            screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
-        _draw_unreported_warnings(screen, reviewed, own, viewer)
-    draw_approvals(screen, reviewed, viewer, with_reasons=True)
-    if reviewed.reason is not None:
-        screen.line()
-        screen.line(f"Reason given by {reviewed.machine_signer or reviewed.requester}")
-        screen.quote(reviewed.reason)
+        if heading:
+            screen.line(heading)
+    draw_findings(screen, shown)
+    if sentences := [f"{visible(finding.message)}." for finding in limits]:
+        has_diff = any(finding.code in ("same-bytes", "downloaded") for finding in arranged)
+        screen.say(Severity.UNKNOWN, " ".join([*sentences, *["Read the diff."] * has_diff]), indent=GAP)
 
 
 def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
@@ -177,9 +218,7 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
         _draw_other_requests(screen, record, viewer, indent=GAP)
 
 
-def draw_approvals(
-    screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False
-) -> None:
+def draw_approvals(screen: Screen, request: RequestRecord, viewer: Viewer) -> None:
     """Draw a row for each role that a request requires, showing who has approved and who still can."""
     if not request.roles:
         return
@@ -193,10 +232,6 @@ def draw_approvals(
     for role in request.roles:
         status = "; ".join(_role_status(role, viewer)) or empty
         screen.item(role.label.ljust(width), status, severity=_role_severity(role, request))
-        for approval in role.approvals if with_reasons else ():
-            if approval.comment is not None:
-                screen.add(f"Reason given by {approval.signer}", indent=GAP)
-                screen.quote(approval.comment, indent=GAP * 2, max_lines=3)
 
 
 def _role_severity(role: RoleRecord, request: RequestRecord) -> Severity:
@@ -207,31 +242,26 @@ def _role_severity(role: RoleRecord, request: RequestRecord) -> Severity:
     return Severity.WAITING if request.is_open else Severity.FACT
 
 
-def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
-    def approver(approval: CountedApproval) -> str:
-        name = "you" if approval.signer == viewer.name else approval.signer
-        if approval.is_renewed:
-            return f"{name} (renewed)"
-        return f"{name} (by passkey)" if approval.by_passkey else name
+def _approver_text(approval: CountedApproval, viewer: Viewer) -> str:
+    name = "you" if approval.signer == viewer.name else approval.signer
+    how = " (renewed)" if approval.is_renewed else " (by passkey)" if approval.by_passkey else ""
+    return name + how + _accepted_text(approval.accepted_warnings)
 
-    if unwarned := [approver(approval) for approval in role.approvals if not approval.accepted_warnings]:
-        yield ", ".join(unwarned)
-    for approval in role.approvals:
-        if approval.accepted_warnings:
-            yield approver(approval) + _accepted_text(approval.accepted_warnings)
+
+def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
+    if role.approvals:
+        yield ", ".join(_approver_text(approval, viewer) for approval in role.approvals)
     if role.missing and role.pending_approvers:
         yield f"waiting {awaited_text(role.pending_approvers, role.missing, viewer)}"
     elif role.missing and role.approvals:
         yield f"{count_text(role.missing, 'approval')} missing"
 
 
-def _draw_warning_count(screen: Screen, findings: Sequence[Finding], request: RequestRecord) -> None:
+def _draw_warning_count(screen: Screen, findings: Sequence[Finding]) -> None:
     if warnings := [finding.severity for finding in findings if finding.is_warning]:
         severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
         advice = f"Discuss {'it' if len(warnings) == 1 else 'them'} with the requester before you approve."
         screen.say(severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}")
-    elif request.action.releases:
-        screen.say(Severity.UNKNOWN, "Quorumseal does not assess whether the code is safe.")
 
 
 def exceptions_of(request: RequestRecord) -> Iterator[str]:
@@ -254,33 +284,41 @@ def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
         )
 
 
-def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
-    """Draw who made the request, what they requested, and which images and files it covers."""
+def _draw_request_contents(
+    screen: Screen, request: RequestRecord, viewer: Viewer, *, is_proved: bool
+) -> None:
+    """Draw who made and approved a request, and what it covers. A valid token names the requester."""
+
+    def draw_quotes(label: str, texts: Sequence[str], *, max_lines: int = MAX_QUOTED_LINES) -> None:
+        for number, text in enumerate(texts[:MAX_SHOWN_FILES]):
+            screen.quote(
+                text, label=("" if number else label).ljust(_LABEL_COLUMNS) + GAP, max_lines=max_lines
+            )
+        if len(texts) > MAX_SHOWN_FILES:
+            more = f"and {len(texts) - MAX_SHOWN_FILES:,} more (use --json to see the full list)"
+            screen.item(" " * _LABEL_COLUMNS, more)
+
     who = request.requester
     if request.machine_signer is not None:
-        who = f"{request.machine_signer}, on behalf of {request.requester},"
-    what = "the permanent revocation of" if request.action is Action.REVOKE else "a hold on"
-    duration = (
-        f" for {duration_text(request.duration)}"
-        if request.action is Action.HOLD and request.duration
-        else ""
-    )
+        who = f"{request.machine_signer}, on behalf of {request.requester}"
+    if not is_proved:
+        screen.item("Requested by", who)
+    if not request.action.releases:
+        effect = (
+            f"A hold for {duration_text(request.duration)}"
+            if request.duration
+            else "A revocation, which does not expire"
+        )
+        scope = ". It also applies to these files in any other version" if request.files else ""
+        screen.item("Effect".ljust(_LABEL_COLUMNS), f"{effect}{scope}.")
     images = [*dict.fromkeys(digest.uri.removeprefix("oci://") for digest in request.files if digest.uri)]
-    names = [digest.name for digest in request.files if not digest.uri]
-    counts = (count_text(len(group), kind) for group, kind in ((images, "image"), (names, "file")) if group)
-    files, names = " and ".join(counts), [*images, *names]
-    screen.line()
-    if request.action.releases:
-        screen.line(f"{who} requested a release of {files}")
-    else:
-        scope = f", which also applies to its {files} in any other version" if request.files else ""
-        screen.line(f"{who} requested {what} this release{duration}{scope}")
-    for name in names[:MAX_SHOWN_FILES]:
-        screen.quote(name, max_lines=4 if name in images else 2)
-    if len(names) > MAX_SHOWN_FILES:
-        screen.add(f"and {len(names) - MAX_SHOWN_FILES:,} more (use --json to see the full list)")
-    if request.ticket is not None:
-        screen.quote(request.ticket, label="Ticket ")
+    draw_quotes("Images", images, max_lines=4)
+    draw_quotes("Files", [digest.name for digest in request.files if not digest.uri], max_lines=3)
+    draw_quotes("Ticket", [*filter(None, [request.ticket])])
+    draw_quotes("Reason", [*filter(None, [request.reason])])
+    for number, approval in enumerate(request.approvals):
+        screen.item(("" if number else "Approved by").ljust(_LABEL_COLUMNS), _approver_text(approval, viewer))
+        draw_quotes("", [*filter(None, [approval.comment])], max_lines=3)
 
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:

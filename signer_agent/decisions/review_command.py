@@ -35,8 +35,8 @@ from signer_agent.review.review import UNREADABLE, Review, private_directory, re
 
 ABOUT: Final = """\
 Review a request without signing it. This shows the same findings as
-"quorumseal approve". Add --diff to also see the lines that changed since the
-previous release.
+"quorumseal approve", and those that are only general information. Add --diff
+to also see the lines that changed since the previous release.
 
   quorumseal review widget@1.0
   quorumseal review widget@1.0 --diff"""
@@ -83,7 +83,7 @@ def run(options: Options) -> int:
             print_json({"record": plain(record), "request": digest, "findings": findings, **more})
             return ExitCode.DONE
 
-        draw_review(screen, record, context.viewer, ceremony.request.digest, review.findings)
+        draw_review(screen, record, context.viewer, ceremony.request.digest, review.findings, with_facts=True)
         if options.evidence_to is not None:
             saved = count_text(len(evidence), "evidence file")
             screen.say(Severity.FACT, f"Saved {saved} in {shell_quote(options.evidence_to)}.")

@@ -15,7 +15,6 @@ from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.finding_types import FILE_LISTS, MAX_FINDING_CHARS, Finding, unchecked
 from quorumseal.record.severity import Severity
-from quorumseal.terminal.formatting import count_text
 
 NOT_ASSESSED: Final = unchecked("not-judged", "Quorumseal does not assess whether the code is safe")
 """The best possible verdict. A release is never declared safe, because an attacker can keep adjusting it
@@ -31,7 +30,7 @@ def label_finding(finding: Finding, where: str) -> Finding:
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
-    """Return one finding for each code: the most severe one, with a count of those that were omitted.
+    """Return one finding for each code: the most severe one, with the others among its details.
 
     Merging prevents an attacker from displacing an important finding with a flood of similar ones.
     """
@@ -50,9 +49,16 @@ def _merge(same_code: list[Finding]) -> Finding:
         limit = total
     share = limit if total <= limit else max(limit // len(groups), 1)
     details = [detail for group in groups for detail in group[:share]][:limit]
-    others = len({finding.message for finding in same_code}) - 1
+    # Findings with another message get only the room that is left.
+    others = [
+        f"{detail}: {finding.message}" if detail else finding.message
+        for finding in dict.fromkeys(same_code)
+        if finding.message != worst.message
+        for detail in finding.details or ("",)
+    ]
+    total += len(others)
+    details += others[: limit - len(details)]
     counts = f" ({len(details)} of {total:,} shown)" if len(details) < total else ""
-    counts += f" ({count_text(others, 'similar finding')} not shown)" if others else ""
     message = worst.message[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.message
     return replace(worst, message=_clean(message), details=tuple(map(_clean, details)))
 

@@ -27,7 +27,7 @@ from quorumseal.statements.image_file_split import files_in, images_in
 from quorumseal.statements.notes import check_ticket, request_notes, require_readable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
-from quorumseal.terminal.record_screen import draw_findings
+from quorumseal.terminal.record_screen import draw_own_findings
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
 from signer_agent.agent import Agent
@@ -199,10 +199,7 @@ def _draw_request(
     screen.facts(facts := [*origin, *_facts(request, rule, state, ratify_by)])
     if params.reason is not None:
         screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
-    if findings:
-        screen.line()
-        screen.line("Findings on this computer")
-        draw_findings(screen, findings)
+    draw_own_findings(screen, findings)
 
 
 def _heading(request: Request, rule: Rule) -> str:

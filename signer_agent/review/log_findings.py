@@ -18,6 +18,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import (
+    BY_MACHINE,
     COLLEAGUE_WARNED,
     DISCARDED,
     Finding,
@@ -65,7 +66,7 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
     """Yield all findings about a request that can be derived from the log."""
     if request.on_behalf_of is not None:
         message = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
-        yield claim("by-machine", message)
+        yield claim(BY_MACHINE, message)
     for ceremony in context.ceremonies:
         if ceremony.request.digest == request.digest:
             yield from _find_missing_texts(ceremony, context)

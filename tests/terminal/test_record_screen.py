@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
+import re
 from datetime import timedelta
 from textwrap import dedent
 
 import pytest
 
-from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, claim, fact, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
 from quorumseal.terminal.formatting import count_text, names_text
@@ -38,7 +39,7 @@ def test_an_approval_by_a_revoked_key_is_shown_as_revoked_and_not_as_missing() -
     assert "security     the approver's key was revoked" in show(org)
 
 
-def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order() -> None:
+def test_a_review_shows_the_summary_the_request_and_the_findings_in_that_order() -> None:
     org = org_with_findings()
     asked = org.submit_request(notes=org.request_notes("Faster start-up."))
     org.approve(asked, "alice", notes=org.decision_notes(SCRIPT, BUILT, why="Our helper"))
@@ -50,9 +51,11 @@ def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order(
         ○ widget 1.0 is waiting for you or dan. The deadline is in 3 days.
         ✗ This request has 2 warnings. Discuss them with the requester before you
           approve.
-
-        rita requested a release of 1 file
-          │ widget.tar.gz
+          Requested by  rita
+          Files         │ widget.tar.gz
+          Reason        │ Faster start-up.
+          Approved by   alice (accepted 1 warning)
+                        │ Our helper
 
         Findings signed by alice
           ✗ │ A new script runs
@@ -64,15 +67,6 @@ def test_a_review_shows_the_summary_findings_approvals_and_reason_in_that_order(
           ✓ Built from commit 9c41e7a
           ! alice did not report some of these warnings when approving. Ask them which
             files they compared.
-
-        Approvals (1 of 2)
-          ! engineering  alice (accepted 1 warning)
-            Reason given by alice
-            │ Our helper
-          ○ security     waiting for you or dan
-
-        Reason given by rita
-          │ Faster start-up.
 
         To review and approve it:  quorumseal approve widget@1.0
         """)
@@ -87,9 +81,41 @@ def test_a_colleagues_warning_is_counted_once_and_not_flagged_as_unreported_by_t
     assert ("✗ This request has 1 warning." in text, "did not report" in text) == (True, False)
 
 
-def test_a_review_without_warnings_says_that_code_safety_is_not_assessed() -> None:
+def test_the_usual_limits_share_one_line_and_only_general_information_is_hidden() -> None:
+    (org := org_with_findings()).approve(
+        org.submit_request(), "alice", notes=org.decision_notes(fact("files", "3 files"))
+    )
+    found = (
+        unchecked("not-judged", "Not assessed"),
+        unchecked("downloaded", "No local build"),
+        fact("no-baseline", "No earlier release"),
+        fact("files", "2 files"),
+        unchecked("not-inspected", "A binary"),
+        claim("tests", "The tests passed"),
+    )
+    assert review(org, *found).partition("alice\n")[2] == (
+        "\n  ? A binary\n  » The tests passed\n"
+        "  ? No local build. No earlier release. Not assessed. Read the diff.\n"
+    )
+    record = org.record()
+    whole = render(
+        lambda screen: draw_review(screen, record, CAROL, record.main_request, found, with_facts=True)
+    )
+    assert ("· 2 files" in whole, "· │ 3 files" in whole) == (True, True)
+
+
+def test_a_warning_with_the_code_of_a_usual_limit_stays_a_warning() -> None:
     (org := org_with_findings()).submit_request()
-    assert review(org, BUILT).splitlines()[2] == "? Quorumseal does not assess whether the code is safe."
+    assert "  ! Look here\n" in review(org, warning("downloaded", "Look here"))
+
+
+def test_a_review_with_a_valid_token_names_only_the_person_whom_the_token_proves() -> None:
+    org = org_with_findings()
+    earlier = claim("job", "dave pushed"), claim("by-machine", "ci acts for dave"), warning("job", "Odd job")
+    org.approve(org.submit_request(), "alice", notes=org.decision_notes(*earlier))
+    text = review(org, Finding(code="job", severity=Severity.PROVED, message="rita pushed"))
+    assert ("dave" in text, "✓ rita pushed" in text, "Odd job" in text) == (False, True, True)
+    assert "dave pushed" in review(org)
 
 
 def test_the_review_of_a_revocation_names_the_revocation_in_its_first_line() -> None:
@@ -97,7 +123,7 @@ def test_the_review_of_a_revocation_names_the_revocation_in_its_first_line() -> 
     org.submit_request("rita", "revoke")
     text = review(org)
     assert text.startswith("○ The revocation of widget 1.0 is waiting for alice or bob, and for you or dan")
-    assert "rita requested the permanent revocation of this release" in text
+    assert "Effect        A revocation, which does not expire." in text
 
 
 def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> None:
@@ -153,7 +179,7 @@ def test_text_from_a_member_is_always_quoted_and_never_gets_a_check_mark(text: s
     for screen in (review(org), show(org)):
         lines = screen.splitlines()
         assert all(line.isprintable() and line.count("│") <= 1 for line in lines)
-        assert all(line.lstrip(" »").startswith("│") for line in lines if "EVIL" in line)
+        assert all(re.match("(  Reason)?[ »]*│", line) for line in lines if "EVIL" in line)
         assert "✓" not in screen
         assert len(lines) < 60
 

@@ -37,10 +37,10 @@ def compare_release(inputs: InspectionInput, *, until: float) -> Iterator[Findin
     pairs, comparer = match_artifacts(inputs), make_comparer(inputs, until=until)
     yield NOT_ASSESSED
     if inputs.is_first:
-        yield fact("baseline", f"This is the first release of {inputs.product} in the log")
+        yield fact("no-baseline", "There is no earlier release to compare with")
     elif baseline is None:
         message = "There is no valid earlier release to compare with, so all contents are treated as new"
-        yield fact("baseline", message)
+        yield fact("no-baseline", message)
     else:
         yield fact("baseline", f"The previous release is {baseline.version}")
     for artifact in _files_in(inputs.artifacts):

@@ -41,7 +41,7 @@ def test_a_clean_update_is_not_called_safe_and_a_single_archive_is_treated_as_al
     assert main(["compare", old, new, "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["has_warnings"] is False
     assert main(["compare", old, new]) == 0
-    assert capsys.readouterr().out.startswith("? There are no warnings. Quorumseal does not")
+    assert capsys.readouterr().out.startswith("? Quorumseal does not")
     first = pack(tmp_path / "first.tgz", {"package.json": WORM})
     assert main(["compare", first]) == 3
     assert "✗ New code that runs automatically" in capsys.readouterr().out

@@ -210,4 +210,4 @@ def test_a_release_counts_as_the_first_only_if_the_product_was_never_released(
     findings = people.run("bob", "review widget@1.1 --json").json["findings"]
     marks = {finding["code"]: finding["severity"] for finding in findings}
     assert marks["new-module"] == ("fact" if is_first else "warning")
-    assert any("first release" in finding["message"] for finding in findings) == is_first
+    assert any("no earlier release" in finding["message"] for finding in findings) == is_first
