@@ -25,18 +25,20 @@ from coordinator.api.log_paging import LogPager
 from coordinator.api.service_calls import CallHandler, ServiceCall
 from coordinator.artifacts.service import ArtifactService
 from coordinator.membership.enrollments import check_usable
-from coordinator.membership.membership import Membership, run_maintenance, take_enrollment
+from coordinator.membership.membership import Membership, run_maintenance, take_enrollment, take_invitation
 from coordinator.process.limits import MIB, Limits
 from coordinator.storage.storage import Transaction
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
-from quorumseal.errors import QuorumsealError, require
+from quorumseal.errors import FormatError, InvalidKeyError, QuorumsealError, require
 from quorumseal.frozen import fields
 from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PublicKey, Scheme
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.proofs.strict_json.values import check_digest, digest_of
+from quorumseal.proofs.strict_json.values import check_digest, check_name, digest_of
 from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony, newest_releases
 from quorumseal.replay.log_state import LogState
@@ -199,6 +201,7 @@ class CoordinatorServicer:
             "GetPolicy": self._get_policy,
             "SubmitProposal": self._submit_proposal,
             "GetPendingChanges": self._get_pending_changes,
+            "CreateInvitation": self._create_invitation,
             "GetInvitation": self._get_invitation,
             "Enroll": self._enroll,
             "CallAddOn": self._call_add_on,
@@ -328,6 +331,19 @@ class CoordinatorServicer:
             )
 
         return await slot.in_thread(read)
+
+    async def _create_invitation(
+        self, request: wire.CreateInvitationRequest, slot: ConcurrencySlot
+    ) -> Message:
+        require(slot.caller.is_in_root, "invitation.not_allowed")
+        try:
+            name = check_name(request.name)
+            key = Key.of(PublicKey.from_raw(Scheme.ED25519, request.public_key))
+        except (FormatError, InvalidKeyError):
+            raise QuorumsealError("message.malformed") from None
+        await slot.in_writer(self._writer, partial(take_invitation, name, key, slot.caller))
+        await slot.in_thread(self._membership.refresh)
+        return wire.CreateInvitationResponse()
 
     async def _get_invitation(self, _: wire.GetInvitationRequest, slot: ConcurrencySlot) -> Message:
         await slot.in_thread(self._membership.refresh)

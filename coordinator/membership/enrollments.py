@@ -8,16 +8,19 @@ invitation or a signing key that the policy already lists for the member.
 from datetime import datetime, timedelta
 from typing import Final
 
-from coordinator.membership.members import MemberDirectory, keys_of
+from coordinator.membership.members import Caller, MemberDirectory, keys_of
 from coordinator.membership.store import INVITATION_LIFETIME, EnrollmentCredential, put, remove
 from coordinator.storage.storage import Transaction
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
+from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.key_blocks import active_votes
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.statements.policy_settings import agent_keys_of
 
+MAX_OPEN_INVITATIONS: Final = 32
+"""The limit for each administrator, so that a thief with one laptop cannot stop the others from inviting."""
 _RETENTION: Final = timedelta(days=30)
 """How long an invitation is kept after it expires, so that its holder gets a specific error."""
 
@@ -57,6 +60,35 @@ def enroll(
         credential, envelope=envelope, previous_keys=members.listed.get(credential.name)
     )
     put(transaction, credential.key.id, used_credential)
+
+
+def invite_as(
+    sponsor: Caller, transaction: Transaction, members: MemberDirectory, name: str, key: Key, *, at: datetime
+) -> None:
+    """Store an administrator's invitation in place of their earlier invitations for the same name.
+
+    Other people's invitations stay valid. Otherwise, a thief with one laptop could cancel the enrollment of a
+    victim's new keys, or end an auditor's access.
+    """
+    own = [entry for entry in members.snapshot.credentials.values() if entry.sponsor_key == sponsor.key.id]
+    if any((entry.name, entry.key) == (name, key) for entry in own):
+        return  # This is a retry after a lost response.
+    require(key.id not in _owners_of_keys(members, but=None), "key.taken")
+    others = (entry for entry in own if entry.name != name and entry.key.id in members.active_credentials)
+    count = sum(bool(entry.envelope or (entry.expires and at < entry.expires)) for entry in others)
+    require(count < MAX_OPEN_INVITATIONS, "invitation.too_many", limit=MAX_OPEN_INVITATIONS)
+    for entry in own:
+        if entry.name == name:  # A withdrawn invitation would be kept for weeks, and escape the limit.
+            remove(transaction, EnrollmentCredential, entry.key.id)
+    invitation = EnrollmentCredential(
+        name=name,
+        key=key,
+        expires=at + INVITATION_LIFETIME,
+        sponsor=sponsor.name,
+        sponsor_key=sponsor.key.id,
+        previous_keys=members.listed.get(name),
+    )
+    put(transaction, key.id, invitation)
 
 
 def store_sponsored_invitations(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:

@@ -14,7 +14,12 @@ from typing import Final
 
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.recovery import read_marks
-from coordinator.membership.enrollments import enroll, retire_credentials, store_sponsored_invitations
+from coordinator.membership.enrollments import (
+    enroll,
+    invite_as,
+    retire_credentials,
+    store_sponsored_invitations,
+)
 from coordinator.membership.members import Caller, MemberDirectory
 from coordinator.membership.store import (
     MembershipSnapshot,
@@ -32,6 +37,7 @@ from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.signers import Key
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.bootstrap import draft_first_policy, read_initial_signers
 from quorumseal.policy.report_types import PolicyError
@@ -314,6 +320,11 @@ class Membership:
 
 def _members_of(batch: Batch) -> MemberDirectory:
     return MemberDirectory(load_membership(batch.transaction), batch.state_machine.state)
+
+
+def take_invitation(name: str, key: Key, sponsor: Caller, batch: Batch) -> None:
+    """Store an invitation that a policy administrator has created. This is a work item for the writer."""
+    invite_as(sponsor, batch.transaction, _members_of(batch), name, key, at=batch.state_machine.at)
 
 
 def take_enrollment(envelope: Envelope, organization: str, batch: Batch) -> str:

@@ -51,9 +51,9 @@ class EnrollmentCredential(MembershipItem):
     page: str | None = None
     """If set, the invitation can enroll only a passkey for the approval page at this web origin."""
     sponsor: Name | None = None
-    """The member who created this invitation by voting to block the invitee's key, if any."""
+    """The administrator who created this invitation, or the member whose vote to block a key contains it."""
     sponsor_key: Digest | None = None
-    """The ID of the key that signed the sponsor's vote."""
+    """The ID of the key that the sponsor used. The invitation ends if that key is blocked or removed."""
     envelope: Envelope | None = None
     previous_keys: frozenset[Digest] | None = None
     """The key IDs listed for this name when the credential was sponsored or used. None for a new signer."""

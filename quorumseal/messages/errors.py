@@ -40,7 +40,7 @@ _TARGETS: Final = (
     "Add the file, or make the version match the file names. To see the targets, run:",
     "policy show",
 )
-_INVITE: Final = ("Ask the operator for a new invitation.",)
+_INVITE: Final = ("Ask a policy administrator or the operator for a new invitation.",)
 _JOB: Final = ("To see which CI jobs the policy allows, a member can run:", "policy show")
 _WITNESS: Final = ("Ask a witness to run:", "agent run --once")
 _REQUEST_AGAIN: Final = ("A new request is required. For details, run:", "show {release}")
@@ -422,7 +422,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("settings.unusable address", "The coordinator's address is invalid",
      "Use HOST:PORT, and separate multiple addresses with commas."),
     ("settings.unusable certificate", "The coordinator's certificate cannot be read", *_DOCTOR),
-    ("caller.unknown", "Your agent key or invitation is not recognized", *_INVITE),
+    ("caller.unknown",
+     "The coordinator reports that you are no longer a member, or that your keys have been replaced",
+     "If you should still have access, ask a policy administrator for a new invitation."),
     ("caller.clock", "Your clock differs too much from the coordinator's, which shows {at}", *_CLOCK),
     ("caller.clock", "Your clock differs too much from the coordinator's", *_CLOCK),
     ("caller.not_allowed", "An invitation can be used only to join", "To finish joining, run:", "join"),
@@ -449,9 +451,13 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     # Joining.
     ("invitation.malformed", "The invitation is incomplete or malformed",
      "Paste only the invitation, which is one word that starts with your name."),
-    ("invitation.unknown", "This invitation is unknown, or expired long ago", *_INVITE),
+    ("invitation.unknown", "This invitation is unknown, was replaced, or expired long ago", *_INVITE),
     ("invitation.expired", "This invitation has expired", *_INVITE),
     ("invitation.expired withdrawn", "This invitation was withdrawn or replaced", *_INVITE),
+    ("invitation.not_allowed", "Only a policy administrator can invite a signer",
+     "To see who the administrators are, run:", "policy show"),
+    ("invitation.too_many", "You already have {limit} invitations for people who are not in the policy yet",
+     "Add those people first, or ask another administrator to run this command."),
     ("invitation.used", "This invitation was already used",
      "If you did not use it, notify the operator now. A new invitation cancels the access that it gave."),
     ("enrollment.unauthorized",

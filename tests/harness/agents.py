@@ -150,6 +150,9 @@ class FakeTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self.proposals.append(proposal)
 
+    def create_invitation(self, _name: str, _key: object) -> None:
+        self._count("invite")
+
     def enroll(self, _enrollment: Envelope) -> None:
         self._count("enroll")
 

@@ -1818,6 +1818,98 @@ func (x *GetPendingChangesResponse) GetInvitedNames() []string {
 	return nil
 }
 
+// The input of CreateInvitation. The caller generates the invitation's secret, and never sends it.
+type CreateInvitationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the signer who is invited.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The 32-byte Ed25519 public key that is derived from the secret. See docs/reference/statements.md.
+	PublicKey     []byte `protobuf:"bytes,2,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateInvitationRequest) Reset() {
+	*x = CreateInvitationRequest{}
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateInvitationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateInvitationRequest) ProtoMessage() {}
+
+func (x *CreateInvitationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateInvitationRequest.ProtoReflect.Descriptor instead.
+func (*CreateInvitationRequest) Descriptor() ([]byte, []int) {
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *CreateInvitationRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CreateInvitationRequest) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
+}
+
+// The result of CreateInvitation. It is empty, so that no part of an invitation comes from the coordinator.
+type CreateInvitationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateInvitationResponse) Reset() {
+	*x = CreateInvitationResponse{}
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateInvitationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateInvitationResponse) ProtoMessage() {}
+
+func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateInvitationResponse.ProtoReflect.Descriptor instead.
+func (*CreateInvitationResponse) Descriptor() ([]byte, []int) {
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{32}
+}
+
 // The input of GetInvitation.
 type GetInvitationRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1827,7 +1919,7 @@ type GetInvitationRequest struct {
 
 func (x *GetInvitationRequest) Reset() {
 	*x = GetInvitationRequest{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[31]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +1931,7 @@ func (x *GetInvitationRequest) String() string {
 func (*GetInvitationRequest) ProtoMessage() {}
 
 func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[31]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +1944,7 @@ func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
 func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{31}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{33}
 }
 
 // The result of GetInvitation.
@@ -1866,7 +1958,7 @@ type GetInvitationResponse struct {
 
 func (x *GetInvitationResponse) Reset() {
 	*x = GetInvitationResponse{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[32]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1970,7 @@ func (x *GetInvitationResponse) String() string {
 func (*GetInvitationResponse) ProtoMessage() {}
 
 func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[32]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1983,7 @@ func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationResponse.ProtoReflect.Descriptor instead.
 func (*GetInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{32}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetInvitationResponse) GetNeedsSigningKey() bool {
@@ -1912,7 +2004,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[33]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2016,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[33]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2029,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{33}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *EnrollRequest) GetEnrollment() *Envelope {
@@ -1958,7 +2050,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[34]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2062,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[34]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2075,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{34}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *EnrollResponse) GetName() string {
@@ -2032,7 +2124,7 @@ type ReleaseRecord struct {
 
 func (x *ReleaseRecord) Reset() {
 	*x = ReleaseRecord{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[35]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2136,7 @@ func (x *ReleaseRecord) String() string {
 func (*ReleaseRecord) ProtoMessage() {}
 
 func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[35]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2149,7 @@ func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReleaseRecord) GetProduct() string {
@@ -2166,7 +2258,7 @@ type Envelope_Signature struct {
 
 func (x *Envelope_Signature) Reset() {
 	*x = Envelope_Signature{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2270,7 @@ func (x *Envelope_Signature) String() string {
 func (*Envelope_Signature) ProtoMessage() {}
 
 func (x *Envelope_Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[36]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2329,7 @@ type ReleaseRecord_Verdict struct {
 
 func (x *ReleaseRecord_Verdict) Reset() {
 	*x = ReleaseRecord_Verdict{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[40]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2341,7 @@ func (x *ReleaseRecord_Verdict) String() string {
 func (*ReleaseRecord_Verdict) ProtoMessage() {}
 
 func (x *ReleaseRecord_Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[40]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2354,7 @@ func (x *ReleaseRecord_Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Verdict.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Verdict) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 0}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 0}
 }
 
 func (x *ReleaseRecord_Verdict) GetState() string {
@@ -2355,7 +2447,7 @@ type ReleaseRecord_Request struct {
 
 func (x *ReleaseRecord_Request) Reset() {
 	*x = ReleaseRecord_Request{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[41]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2459,7 @@ func (x *ReleaseRecord_Request) String() string {
 func (*ReleaseRecord_Request) ProtoMessage() {}
 
 func (x *ReleaseRecord_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[41]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2472,7 @@ func (x *ReleaseRecord_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Request.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Request) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 1}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 1}
 }
 
 func (x *ReleaseRecord_Request) GetDigest() string {
@@ -2533,7 +2625,7 @@ type ReleaseRecord_Role struct {
 
 func (x *ReleaseRecord_Role) Reset() {
 	*x = ReleaseRecord_Role{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2637,7 @@ func (x *ReleaseRecord_Role) String() string {
 func (*ReleaseRecord_Role) ProtoMessage() {}
 
 func (x *ReleaseRecord_Role) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[42]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2650,7 @@ func (x *ReleaseRecord_Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Role.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Role) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 2}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 2}
 }
 
 func (x *ReleaseRecord_Role) GetRole() string {
@@ -2612,7 +2704,7 @@ type ReleaseRecord_Approval struct {
 
 func (x *ReleaseRecord_Approval) Reset() {
 	*x = ReleaseRecord_Approval{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2716,7 @@ func (x *ReleaseRecord_Approval) String() string {
 func (*ReleaseRecord_Approval) ProtoMessage() {}
 
 func (x *ReleaseRecord_Approval) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[43]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2729,7 @@ func (x *ReleaseRecord_Approval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Approval.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Approval) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 3}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 3}
 }
 
 func (x *ReleaseRecord_Approval) GetSigner() string {
@@ -2702,7 +2794,7 @@ type ReleaseRecord_KeyKind struct {
 
 func (x *ReleaseRecord_KeyKind) Reset() {
 	*x = ReleaseRecord_KeyKind{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[44]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2806,7 @@ func (x *ReleaseRecord_KeyKind) String() string {
 func (*ReleaseRecord_KeyKind) ProtoMessage() {}
 
 func (x *ReleaseRecord_KeyKind) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[44]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2819,7 @@ func (x *ReleaseRecord_KeyKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_KeyKind.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_KeyKind) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 4}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 4}
 }
 
 func (x *ReleaseRecord_KeyKind) GetType() string {
@@ -2761,7 +2853,7 @@ type ReleaseRecord_Finding struct {
 
 func (x *ReleaseRecord_Finding) Reset() {
 	*x = ReleaseRecord_Finding{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[45]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2773,7 +2865,7 @@ func (x *ReleaseRecord_Finding) String() string {
 func (*ReleaseRecord_Finding) ProtoMessage() {}
 
 func (x *ReleaseRecord_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[45]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2786,7 +2878,7 @@ func (x *ReleaseRecord_Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Finding.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Finding) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 5}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 5}
 }
 
 func (x *ReleaseRecord_Finding) GetCode() string {
@@ -2830,7 +2922,7 @@ type ReleaseRecord_SharedFinding struct {
 
 func (x *ReleaseRecord_SharedFinding) Reset() {
 	*x = ReleaseRecord_SharedFinding{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2934,7 @@ func (x *ReleaseRecord_SharedFinding) String() string {
 func (*ReleaseRecord_SharedFinding) ProtoMessage() {}
 
 func (x *ReleaseRecord_SharedFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +2947,7 @@ func (x *ReleaseRecord_SharedFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_SharedFinding.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_SharedFinding) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 6}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 6}
 }
 
 func (x *ReleaseRecord_SharedFinding) GetFinding() *ReleaseRecord_Finding {
@@ -2895,7 +2987,7 @@ type ReleaseRecord_Event struct {
 
 func (x *ReleaseRecord_Event) Reset() {
 	*x = ReleaseRecord_Event{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2907,7 +2999,7 @@ func (x *ReleaseRecord_Event) String() string {
 func (*ReleaseRecord_Event) ProtoMessage() {}
 
 func (x *ReleaseRecord_Event) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2920,7 +3012,7 @@ func (x *ReleaseRecord_Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Event.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Event) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 7}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 7}
 }
 
 func (x *ReleaseRecord_Event) GetAt() *timestamppb.Timestamp {
@@ -2987,7 +3079,7 @@ type ReleaseRecord_File struct {
 
 func (x *ReleaseRecord_File) Reset() {
 	*x = ReleaseRecord_File{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2999,7 +3091,7 @@ func (x *ReleaseRecord_File) String() string {
 func (*ReleaseRecord_File) ProtoMessage() {}
 
 func (x *ReleaseRecord_File) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3012,7 +3104,7 @@ func (x *ReleaseRecord_File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_File.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_File) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 8}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 8}
 }
 
 func (x *ReleaseRecord_File) GetName() string {
@@ -3052,7 +3144,7 @@ type ReleaseRecord_NextStep struct {
 
 func (x *ReleaseRecord_NextStep) Reset() {
 	*x = ReleaseRecord_NextStep{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +3156,7 @@ func (x *ReleaseRecord_NextStep) String() string {
 func (*ReleaseRecord_NextStep) ProtoMessage() {}
 
 func (x *ReleaseRecord_NextStep) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3169,7 @@ func (x *ReleaseRecord_NextStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_NextStep.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_NextStep) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 9}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 9}
 }
 
 func (x *ReleaseRecord_NextStep) GetSigners() []string {
@@ -3123,7 +3215,7 @@ type ReleaseRecord_Delivery struct {
 
 func (x *ReleaseRecord_Delivery) Reset() {
 	*x = ReleaseRecord_Delivery{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3135,7 +3227,7 @@ func (x *ReleaseRecord_Delivery) String() string {
 func (*ReleaseRecord_Delivery) ProtoMessage() {}
 
 func (x *ReleaseRecord_Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3148,7 +3240,7 @@ func (x *ReleaseRecord_Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord_Delivery.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord_Delivery) Descriptor() ([]byte, []int) {
-	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{35, 10}
+	return file_quorumseal_api_v1_coordinator_proto_rawDescGZIP(), []int{37, 10}
 }
 
 func (x *ReleaseRecord_Delivery) GetTarget() string {
@@ -3325,7 +3417,12 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x19GetPendingChangesResponse\x12\x1c\n" +
 	"\tproposals\x18\x01 \x03(\fR\tproposals\x12=\n" +
 	"\venrollments\x18\x02 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\venrollments\x12#\n" +
-	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"\x16\n" +
+	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"L\n" +
+	"\x17CreateInvitationRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x02 \x01(\fR\tpublicKey\"\x1a\n" +
+	"\x18CreateInvitationResponse\"\x16\n" +
 	"\x14GetInvitationRequest\"C\n" +
 	"\x15GetInvitationResponse\x12*\n" +
 	"\x11needs_signing_key\x18\x01 \x01(\bR\x0fneedsSigningKey\"L\n" +
@@ -3447,7 +3544,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tH\x01R\x06reason\x88\x01\x01\x12*\n" +
 	"\x02at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x02atB\v\n" +
 	"\t_locationB\t\n" +
-	"\a_reason2\xf6\r\n" +
+	"\a_reason2\xe8\x0e\n" +
 	"\x12CoordinatorService\x12m\n" +
 	"\x0fSubmitStatement\x12).quorumseal_api.v1.SubmitStatementRequest\x1a*.quorumseal_api.v1.SubmitStatementResponse\"\x03\x90\x02\x02\x12|\n" +
 	"\x14RequestReleaseForJob\x12..quorumseal_api.v1.RequestReleaseForJobRequest\x1a/.quorumseal_api.v1.RequestReleaseForJobResponse\"\x03\x90\x02\x02\x12^\n" +
@@ -3463,7 +3560,8 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\vGetArtifact\x12%.quorumseal_api.v1.GetArtifactRequest\x1a&.quorumseal_api.v1.GetArtifactResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\tGetPolicy\x12#.quorumseal_api.v1.GetPolicyRequest\x1a$.quorumseal_api.v1.GetPolicyResponse\"\x03\x90\x02\x01\x12j\n" +
 	"\x0eSubmitProposal\x12(.quorumseal_api.v1.SubmitProposalRequest\x1a).quorumseal_api.v1.SubmitProposalResponse\"\x03\x90\x02\x02\x12s\n" +
-	"\x11GetPendingChanges\x12+.quorumseal_api.v1.GetPendingChangesRequest\x1a,.quorumseal_api.v1.GetPendingChangesResponse\"\x03\x90\x02\x01\x12g\n" +
+	"\x11GetPendingChanges\x12+.quorumseal_api.v1.GetPendingChangesRequest\x1a,.quorumseal_api.v1.GetPendingChangesResponse\"\x03\x90\x02\x01\x12p\n" +
+	"\x10CreateInvitation\x12*.quorumseal_api.v1.CreateInvitationRequest\x1a+.quorumseal_api.v1.CreateInvitationResponse\"\x03\x90\x02\x02\x12g\n" +
 	"\rGetInvitation\x12'.quorumseal_api.v1.GetInvitationRequest\x1a(.quorumseal_api.v1.GetInvitationResponse\"\x03\x90\x02\x01\x12R\n" +
 	"\x06Enroll\x12 .quorumseal_api.v1.EnrollRequest\x1a!.quorumseal_api.v1.EnrollResponse\"\x03\x90\x02\x02\x12V\n" +
 	"\tCallAddOn\x12#.quorumseal_api.v1.CallAddOnRequest\x1a$.quorumseal_api.v1.CallAddOnResponseB=\n" +
@@ -3481,7 +3579,7 @@ func file_quorumseal_api_v1_coordinator_proto_rawDescGZIP() []byte {
 	return file_quorumseal_api_v1_coordinator_proto_rawDescData
 }
 
-var file_quorumseal_api_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_quorumseal_api_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_quorumseal_api_v1_coordinator_proto_goTypes = []any{
 	(*Envelope)(nil),                     // 0: quorumseal_api.v1.Envelope
 	(*SubmitStatementRequest)(nil),       // 1: quorumseal_api.v1.SubmitStatementRequest
@@ -3514,67 +3612,69 @@ var file_quorumseal_api_v1_coordinator_proto_goTypes = []any{
 	(*SubmitProposalResponse)(nil),       // 28: quorumseal_api.v1.SubmitProposalResponse
 	(*GetPendingChangesRequest)(nil),     // 29: quorumseal_api.v1.GetPendingChangesRequest
 	(*GetPendingChangesResponse)(nil),    // 30: quorumseal_api.v1.GetPendingChangesResponse
-	(*GetInvitationRequest)(nil),         // 31: quorumseal_api.v1.GetInvitationRequest
-	(*GetInvitationResponse)(nil),        // 32: quorumseal_api.v1.GetInvitationResponse
-	(*EnrollRequest)(nil),                // 33: quorumseal_api.v1.EnrollRequest
-	(*EnrollResponse)(nil),               // 34: quorumseal_api.v1.EnrollResponse
-	(*ReleaseRecord)(nil),                // 35: quorumseal_api.v1.ReleaseRecord
-	(*Envelope_Signature)(nil),           // 36: quorumseal_api.v1.Envelope.Signature
-	nil,                                  // 37: quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
-	nil,                                  // 38: quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
-	nil,                                  // 39: quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
-	(*ReleaseRecord_Verdict)(nil),        // 40: quorumseal_api.v1.ReleaseRecord.Verdict
-	(*ReleaseRecord_Request)(nil),        // 41: quorumseal_api.v1.ReleaseRecord.Request
-	(*ReleaseRecord_Role)(nil),           // 42: quorumseal_api.v1.ReleaseRecord.Role
-	(*ReleaseRecord_Approval)(nil),       // 43: quorumseal_api.v1.ReleaseRecord.Approval
-	(*ReleaseRecord_KeyKind)(nil),        // 44: quorumseal_api.v1.ReleaseRecord.KeyKind
-	(*ReleaseRecord_Finding)(nil),        // 45: quorumseal_api.v1.ReleaseRecord.Finding
-	(*ReleaseRecord_SharedFinding)(nil),  // 46: quorumseal_api.v1.ReleaseRecord.SharedFinding
-	(*ReleaseRecord_Event)(nil),          // 47: quorumseal_api.v1.ReleaseRecord.Event
-	(*ReleaseRecord_File)(nil),           // 48: quorumseal_api.v1.ReleaseRecord.File
-	(*ReleaseRecord_NextStep)(nil),       // 49: quorumseal_api.v1.ReleaseRecord.NextStep
-	(*ReleaseRecord_Delivery)(nil),       // 50: quorumseal_api.v1.ReleaseRecord.Delivery
-	(*durationpb.Duration)(nil),          // 51: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),        // 52: google.protobuf.Timestamp
+	(*CreateInvitationRequest)(nil),      // 31: quorumseal_api.v1.CreateInvitationRequest
+	(*CreateInvitationResponse)(nil),     // 32: quorumseal_api.v1.CreateInvitationResponse
+	(*GetInvitationRequest)(nil),         // 33: quorumseal_api.v1.GetInvitationRequest
+	(*GetInvitationResponse)(nil),        // 34: quorumseal_api.v1.GetInvitationResponse
+	(*EnrollRequest)(nil),                // 35: quorumseal_api.v1.EnrollRequest
+	(*EnrollResponse)(nil),               // 36: quorumseal_api.v1.EnrollResponse
+	(*ReleaseRecord)(nil),                // 37: quorumseal_api.v1.ReleaseRecord
+	(*Envelope_Signature)(nil),           // 38: quorumseal_api.v1.Envelope.Signature
+	nil,                                  // 39: quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
+	nil,                                  // 40: quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
+	nil,                                  // 41: quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
+	(*ReleaseRecord_Verdict)(nil),        // 42: quorumseal_api.v1.ReleaseRecord.Verdict
+	(*ReleaseRecord_Request)(nil),        // 43: quorumseal_api.v1.ReleaseRecord.Request
+	(*ReleaseRecord_Role)(nil),           // 44: quorumseal_api.v1.ReleaseRecord.Role
+	(*ReleaseRecord_Approval)(nil),       // 45: quorumseal_api.v1.ReleaseRecord.Approval
+	(*ReleaseRecord_KeyKind)(nil),        // 46: quorumseal_api.v1.ReleaseRecord.KeyKind
+	(*ReleaseRecord_Finding)(nil),        // 47: quorumseal_api.v1.ReleaseRecord.Finding
+	(*ReleaseRecord_SharedFinding)(nil),  // 48: quorumseal_api.v1.ReleaseRecord.SharedFinding
+	(*ReleaseRecord_Event)(nil),          // 49: quorumseal_api.v1.ReleaseRecord.Event
+	(*ReleaseRecord_File)(nil),           // 50: quorumseal_api.v1.ReleaseRecord.File
+	(*ReleaseRecord_NextStep)(nil),       // 51: quorumseal_api.v1.ReleaseRecord.NextStep
+	(*ReleaseRecord_Delivery)(nil),       // 52: quorumseal_api.v1.ReleaseRecord.Delivery
+	(*durationpb.Duration)(nil),          // 53: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),        // 54: google.protobuf.Timestamp
 }
 var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
-	36, // 0: quorumseal_api.v1.Envelope.signatures:type_name -> quorumseal_api.v1.Envelope.Signature
+	38, // 0: quorumseal_api.v1.Envelope.signatures:type_name -> quorumseal_api.v1.Envelope.Signature
 	0,  // 1: quorumseal_api.v1.SubmitStatementRequest.statement:type_name -> quorumseal_api.v1.Envelope
-	37, // 2: quorumseal_api.v1.RequestReleaseForJobRequest.evidence:type_name -> quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
-	51, // 3: quorumseal_api.v1.CallAddOnRequest.max_wait:type_name -> google.protobuf.Duration
-	35, // 4: quorumseal_api.v1.GetReleaseResponse.release:type_name -> quorumseal_api.v1.ReleaseRecord
-	35, // 5: quorumseal_api.v1.ListReleasesResponse.releases:type_name -> quorumseal_api.v1.ReleaseRecord
+	39, // 2: quorumseal_api.v1.RequestReleaseForJobRequest.evidence:type_name -> quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
+	53, // 3: quorumseal_api.v1.CallAddOnRequest.max_wait:type_name -> google.protobuf.Duration
+	37, // 4: quorumseal_api.v1.GetReleaseResponse.release:type_name -> quorumseal_api.v1.ReleaseRecord
+	37, // 5: quorumseal_api.v1.ListReleasesResponse.releases:type_name -> quorumseal_api.v1.ReleaseRecord
 	0,  // 6: quorumseal_api.v1.ListOpenRequestsResponse.requests:type_name -> quorumseal_api.v1.Envelope
-	38, // 7: quorumseal_api.v1.GetBundleResponse.sidecar_files:type_name -> quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
-	39, // 8: quorumseal_api.v1.GetBundleResponse.pending_sidecars:type_name -> quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
-	51, // 9: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
+	40, // 7: quorumseal_api.v1.GetBundleResponse.sidecar_files:type_name -> quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
+	41, // 8: quorumseal_api.v1.GetBundleResponse.pending_sidecars:type_name -> quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
+	53, // 9: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
 	0,  // 10: quorumseal_api.v1.GetPolicyResponse.roots:type_name -> quorumseal_api.v1.Envelope
 	0,  // 11: quorumseal_api.v1.GetPolicyResponse.policy:type_name -> quorumseal_api.v1.Envelope
 	0,  // 12: quorumseal_api.v1.GetPendingChangesResponse.enrollments:type_name -> quorumseal_api.v1.Envelope
 	0,  // 13: quorumseal_api.v1.EnrollRequest.enrollment:type_name -> quorumseal_api.v1.Envelope
-	52, // 14: quorumseal_api.v1.ReleaseRecord.as_of:type_name -> google.protobuf.Timestamp
-	40, // 15: quorumseal_api.v1.ReleaseRecord.verdict:type_name -> quorumseal_api.v1.ReleaseRecord.Verdict
-	41, // 16: quorumseal_api.v1.ReleaseRecord.requests:type_name -> quorumseal_api.v1.ReleaseRecord.Request
-	46, // 17: quorumseal_api.v1.ReleaseRecord.findings:type_name -> quorumseal_api.v1.ReleaseRecord.SharedFinding
-	47, // 18: quorumseal_api.v1.ReleaseRecord.timeline:type_name -> quorumseal_api.v1.ReleaseRecord.Event
-	48, // 19: quorumseal_api.v1.ReleaseRecord.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	48, // 20: quorumseal_api.v1.ReleaseRecord.evidence:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	49, // 21: quorumseal_api.v1.ReleaseRecord.next_steps:type_name -> quorumseal_api.v1.ReleaseRecord.NextStep
-	50, // 22: quorumseal_api.v1.ReleaseRecord.deliveries:type_name -> quorumseal_api.v1.ReleaseRecord.Delivery
-	52, // 23: quorumseal_api.v1.ReleaseRecord.Verdict.until:type_name -> google.protobuf.Timestamp
-	48, // 24: quorumseal_api.v1.ReleaseRecord.Request.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	52, // 25: quorumseal_api.v1.ReleaseRecord.Request.deadline:type_name -> google.protobuf.Timestamp
-	52, // 26: quorumseal_api.v1.ReleaseRecord.Request.veto_deadline:type_name -> google.protobuf.Timestamp
-	42, // 27: quorumseal_api.v1.ReleaseRecord.Request.roles:type_name -> quorumseal_api.v1.ReleaseRecord.Role
-	52, // 28: quorumseal_api.v1.ReleaseRecord.Request.requested_at:type_name -> google.protobuf.Timestamp
-	52, // 29: quorumseal_api.v1.ReleaseRecord.Request.ended_at:type_name -> google.protobuf.Timestamp
-	43, // 30: quorumseal_api.v1.ReleaseRecord.Role.approvals:type_name -> quorumseal_api.v1.ReleaseRecord.Approval
-	52, // 31: quorumseal_api.v1.ReleaseRecord.Approval.at:type_name -> google.protobuf.Timestamp
-	44, // 32: quorumseal_api.v1.ReleaseRecord.Approval.key_kind:type_name -> quorumseal_api.v1.ReleaseRecord.KeyKind
-	45, // 33: quorumseal_api.v1.ReleaseRecord.SharedFinding.finding:type_name -> quorumseal_api.v1.ReleaseRecord.Finding
-	52, // 34: quorumseal_api.v1.ReleaseRecord.Event.at:type_name -> google.protobuf.Timestamp
-	52, // 35: quorumseal_api.v1.ReleaseRecord.Event.new_deadline:type_name -> google.protobuf.Timestamp
-	52, // 36: quorumseal_api.v1.ReleaseRecord.Delivery.at:type_name -> google.protobuf.Timestamp
+	54, // 14: quorumseal_api.v1.ReleaseRecord.as_of:type_name -> google.protobuf.Timestamp
+	42, // 15: quorumseal_api.v1.ReleaseRecord.verdict:type_name -> quorumseal_api.v1.ReleaseRecord.Verdict
+	43, // 16: quorumseal_api.v1.ReleaseRecord.requests:type_name -> quorumseal_api.v1.ReleaseRecord.Request
+	48, // 17: quorumseal_api.v1.ReleaseRecord.findings:type_name -> quorumseal_api.v1.ReleaseRecord.SharedFinding
+	49, // 18: quorumseal_api.v1.ReleaseRecord.timeline:type_name -> quorumseal_api.v1.ReleaseRecord.Event
+	50, // 19: quorumseal_api.v1.ReleaseRecord.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	50, // 20: quorumseal_api.v1.ReleaseRecord.evidence:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	51, // 21: quorumseal_api.v1.ReleaseRecord.next_steps:type_name -> quorumseal_api.v1.ReleaseRecord.NextStep
+	52, // 22: quorumseal_api.v1.ReleaseRecord.deliveries:type_name -> quorumseal_api.v1.ReleaseRecord.Delivery
+	54, // 23: quorumseal_api.v1.ReleaseRecord.Verdict.until:type_name -> google.protobuf.Timestamp
+	50, // 24: quorumseal_api.v1.ReleaseRecord.Request.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	54, // 25: quorumseal_api.v1.ReleaseRecord.Request.deadline:type_name -> google.protobuf.Timestamp
+	54, // 26: quorumseal_api.v1.ReleaseRecord.Request.veto_deadline:type_name -> google.protobuf.Timestamp
+	44, // 27: quorumseal_api.v1.ReleaseRecord.Request.roles:type_name -> quorumseal_api.v1.ReleaseRecord.Role
+	54, // 28: quorumseal_api.v1.ReleaseRecord.Request.requested_at:type_name -> google.protobuf.Timestamp
+	54, // 29: quorumseal_api.v1.ReleaseRecord.Request.ended_at:type_name -> google.protobuf.Timestamp
+	45, // 30: quorumseal_api.v1.ReleaseRecord.Role.approvals:type_name -> quorumseal_api.v1.ReleaseRecord.Approval
+	54, // 31: quorumseal_api.v1.ReleaseRecord.Approval.at:type_name -> google.protobuf.Timestamp
+	46, // 32: quorumseal_api.v1.ReleaseRecord.Approval.key_kind:type_name -> quorumseal_api.v1.ReleaseRecord.KeyKind
+	47, // 33: quorumseal_api.v1.ReleaseRecord.SharedFinding.finding:type_name -> quorumseal_api.v1.ReleaseRecord.Finding
+	54, // 34: quorumseal_api.v1.ReleaseRecord.Event.at:type_name -> google.protobuf.Timestamp
+	54, // 35: quorumseal_api.v1.ReleaseRecord.Event.new_deadline:type_name -> google.protobuf.Timestamp
+	54, // 36: quorumseal_api.v1.ReleaseRecord.Delivery.at:type_name -> google.protobuf.Timestamp
 	1,  // 37: quorumseal_api.v1.CoordinatorService.SubmitStatement:input_type -> quorumseal_api.v1.SubmitStatementRequest
 	3,  // 38: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:input_type -> quorumseal_api.v1.RequestReleaseForJobRequest
 	7,  // 39: quorumseal_api.v1.CoordinatorService.GetRelease:input_type -> quorumseal_api.v1.GetReleaseRequest
@@ -3589,28 +3689,30 @@ var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
 	25, // 48: quorumseal_api.v1.CoordinatorService.GetPolicy:input_type -> quorumseal_api.v1.GetPolicyRequest
 	27, // 49: quorumseal_api.v1.CoordinatorService.SubmitProposal:input_type -> quorumseal_api.v1.SubmitProposalRequest
 	29, // 50: quorumseal_api.v1.CoordinatorService.GetPendingChanges:input_type -> quorumseal_api.v1.GetPendingChangesRequest
-	31, // 51: quorumseal_api.v1.CoordinatorService.GetInvitation:input_type -> quorumseal_api.v1.GetInvitationRequest
-	33, // 52: quorumseal_api.v1.CoordinatorService.Enroll:input_type -> quorumseal_api.v1.EnrollRequest
-	5,  // 53: quorumseal_api.v1.CoordinatorService.CallAddOn:input_type -> quorumseal_api.v1.CallAddOnRequest
-	2,  // 54: quorumseal_api.v1.CoordinatorService.SubmitStatement:output_type -> quorumseal_api.v1.SubmitStatementResponse
-	4,  // 55: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:output_type -> quorumseal_api.v1.RequestReleaseForJobResponse
-	8,  // 56: quorumseal_api.v1.CoordinatorService.GetRelease:output_type -> quorumseal_api.v1.GetReleaseResponse
-	10, // 57: quorumseal_api.v1.CoordinatorService.ListReleases:output_type -> quorumseal_api.v1.ListReleasesResponse
-	12, // 58: quorumseal_api.v1.CoordinatorService.ListOpenRequests:output_type -> quorumseal_api.v1.ListOpenRequestsResponse
-	14, // 59: quorumseal_api.v1.CoordinatorService.GetBundle:output_type -> quorumseal_api.v1.GetBundleResponse
-	16, // 60: quorumseal_api.v1.CoordinatorService.ReadLog:output_type -> quorumseal_api.v1.ReadLogResponse
-	18, // 61: quorumseal_api.v1.CoordinatorService.SubmitCosignature:output_type -> quorumseal_api.v1.SubmitCosignatureResponse
-	20, // 62: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:output_type -> quorumseal_api.v1.BatchGetAttachmentsResponse
-	22, // 63: quorumseal_api.v1.CoordinatorService.PutArtifact:output_type -> quorumseal_api.v1.PutArtifactResponse
-	24, // 64: quorumseal_api.v1.CoordinatorService.GetArtifact:output_type -> quorumseal_api.v1.GetArtifactResponse
-	26, // 65: quorumseal_api.v1.CoordinatorService.GetPolicy:output_type -> quorumseal_api.v1.GetPolicyResponse
-	28, // 66: quorumseal_api.v1.CoordinatorService.SubmitProposal:output_type -> quorumseal_api.v1.SubmitProposalResponse
-	30, // 67: quorumseal_api.v1.CoordinatorService.GetPendingChanges:output_type -> quorumseal_api.v1.GetPendingChangesResponse
-	32, // 68: quorumseal_api.v1.CoordinatorService.GetInvitation:output_type -> quorumseal_api.v1.GetInvitationResponse
-	34, // 69: quorumseal_api.v1.CoordinatorService.Enroll:output_type -> quorumseal_api.v1.EnrollResponse
-	6,  // 70: quorumseal_api.v1.CoordinatorService.CallAddOn:output_type -> quorumseal_api.v1.CallAddOnResponse
-	54, // [54:71] is the sub-list for method output_type
-	37, // [37:54] is the sub-list for method input_type
+	31, // 51: quorumseal_api.v1.CoordinatorService.CreateInvitation:input_type -> quorumseal_api.v1.CreateInvitationRequest
+	33, // 52: quorumseal_api.v1.CoordinatorService.GetInvitation:input_type -> quorumseal_api.v1.GetInvitationRequest
+	35, // 53: quorumseal_api.v1.CoordinatorService.Enroll:input_type -> quorumseal_api.v1.EnrollRequest
+	5,  // 54: quorumseal_api.v1.CoordinatorService.CallAddOn:input_type -> quorumseal_api.v1.CallAddOnRequest
+	2,  // 55: quorumseal_api.v1.CoordinatorService.SubmitStatement:output_type -> quorumseal_api.v1.SubmitStatementResponse
+	4,  // 56: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:output_type -> quorumseal_api.v1.RequestReleaseForJobResponse
+	8,  // 57: quorumseal_api.v1.CoordinatorService.GetRelease:output_type -> quorumseal_api.v1.GetReleaseResponse
+	10, // 58: quorumseal_api.v1.CoordinatorService.ListReleases:output_type -> quorumseal_api.v1.ListReleasesResponse
+	12, // 59: quorumseal_api.v1.CoordinatorService.ListOpenRequests:output_type -> quorumseal_api.v1.ListOpenRequestsResponse
+	14, // 60: quorumseal_api.v1.CoordinatorService.GetBundle:output_type -> quorumseal_api.v1.GetBundleResponse
+	16, // 61: quorumseal_api.v1.CoordinatorService.ReadLog:output_type -> quorumseal_api.v1.ReadLogResponse
+	18, // 62: quorumseal_api.v1.CoordinatorService.SubmitCosignature:output_type -> quorumseal_api.v1.SubmitCosignatureResponse
+	20, // 63: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:output_type -> quorumseal_api.v1.BatchGetAttachmentsResponse
+	22, // 64: quorumseal_api.v1.CoordinatorService.PutArtifact:output_type -> quorumseal_api.v1.PutArtifactResponse
+	24, // 65: quorumseal_api.v1.CoordinatorService.GetArtifact:output_type -> quorumseal_api.v1.GetArtifactResponse
+	26, // 66: quorumseal_api.v1.CoordinatorService.GetPolicy:output_type -> quorumseal_api.v1.GetPolicyResponse
+	28, // 67: quorumseal_api.v1.CoordinatorService.SubmitProposal:output_type -> quorumseal_api.v1.SubmitProposalResponse
+	30, // 68: quorumseal_api.v1.CoordinatorService.GetPendingChanges:output_type -> quorumseal_api.v1.GetPendingChangesResponse
+	32, // 69: quorumseal_api.v1.CoordinatorService.CreateInvitation:output_type -> quorumseal_api.v1.CreateInvitationResponse
+	34, // 70: quorumseal_api.v1.CoordinatorService.GetInvitation:output_type -> quorumseal_api.v1.GetInvitationResponse
+	36, // 71: quorumseal_api.v1.CoordinatorService.Enroll:output_type -> quorumseal_api.v1.EnrollResponse
+	6,  // 72: quorumseal_api.v1.CoordinatorService.CallAddOn:output_type -> quorumseal_api.v1.CallAddOnResponse
+	55, // [55:73] is the sub-list for method output_type
+	37, // [37:55] is the sub-list for method input_type
 	37, // [37:37] is the sub-list for extension type_name
 	37, // [37:37] is the sub-list for extension extendee
 	0,  // [0:37] is the sub-list for field type_name
@@ -3621,20 +3723,20 @@ func file_quorumseal_api_v1_coordinator_proto_init() {
 	if File_quorumseal_api_v1_coordinator_proto != nil {
 		return
 	}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[40].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[41].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[42].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[43].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[47].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[48].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[45].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[49].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[50].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[51].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorumseal_api_v1_coordinator_proto_rawDesc), len(file_quorumseal_api_v1_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   51,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,6 +35,7 @@ const (
 	CoordinatorService_GetPolicy_FullMethodName            = "/quorumseal_api.v1.CoordinatorService/GetPolicy"
 	CoordinatorService_SubmitProposal_FullMethodName       = "/quorumseal_api.v1.CoordinatorService/SubmitProposal"
 	CoordinatorService_GetPendingChanges_FullMethodName    = "/quorumseal_api.v1.CoordinatorService/GetPendingChanges"
+	CoordinatorService_CreateInvitation_FullMethodName     = "/quorumseal_api.v1.CoordinatorService/CreateInvitation"
 	CoordinatorService_GetInvitation_FullMethodName        = "/quorumseal_api.v1.CoordinatorService/GetInvitation"
 	CoordinatorService_Enroll_FullMethodName               = "/quorumseal_api.v1.CoordinatorService/Enroll"
 	CoordinatorService_CallAddOn_FullMethodName            = "/quorumseal_api.v1.CoordinatorService/CallAddOn"
@@ -89,6 +90,10 @@ type CoordinatorServiceClient interface {
 	SubmitProposal(ctx context.Context, in *SubmitProposalRequest, opts ...grpc.CallOption) (*SubmitProposalResponse, error)
 	// Returns the proposals, enrollments, and invitations that are not yet part of the policy.
 	GetPendingChanges(ctx context.Context, in *GetPendingChangesRequest, opts ...grpc.CallOption) (*GetPendingChangesResponse, error)
+	// Registers an invitation for a signer, and withdraws the caller's earlier invitations for that name. Only a
+	// policy administrator can call it. The invitation expires in 7 days, or when the caller's agent key is
+	// blocked or leaves the policy. Each administrator can have 32 open invitations.
+	CreateInvitation(ctx context.Context, in *CreateInvitationRequest, opts ...grpc.CallOption) (*CreateInvitationResponse, error)
 	// Describes the invitation with which the caller authenticated, without using up the invitation.
 	GetInvitation(ctx context.Context, in *GetInvitationRequest, opts ...grpc.CallOption) (*GetInvitationResponse, error)
 	// Submits the public keys of a new signer, or the replacement keys of an existing signer.
@@ -246,6 +251,16 @@ func (c *coordinatorServiceClient) GetPendingChanges(ctx context.Context, in *Ge
 	return out, nil
 }
 
+func (c *coordinatorServiceClient) CreateInvitation(ctx context.Context, in *CreateInvitationRequest, opts ...grpc.CallOption) (*CreateInvitationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateInvitationResponse)
+	err := c.cc.Invoke(ctx, CoordinatorService_CreateInvitation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *coordinatorServiceClient) GetInvitation(ctx context.Context, in *GetInvitationRequest, opts ...grpc.CallOption) (*GetInvitationResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetInvitationResponse)
@@ -325,6 +340,10 @@ type CoordinatorServiceServer interface {
 	SubmitProposal(context.Context, *SubmitProposalRequest) (*SubmitProposalResponse, error)
 	// Returns the proposals, enrollments, and invitations that are not yet part of the policy.
 	GetPendingChanges(context.Context, *GetPendingChangesRequest) (*GetPendingChangesResponse, error)
+	// Registers an invitation for a signer, and withdraws the caller's earlier invitations for that name. Only a
+	// policy administrator can call it. The invitation expires in 7 days, or when the caller's agent key is
+	// blocked or leaves the policy. Each administrator can have 32 open invitations.
+	CreateInvitation(context.Context, *CreateInvitationRequest) (*CreateInvitationResponse, error)
 	// Describes the invitation with which the caller authenticated, without using up the invitation.
 	GetInvitation(context.Context, *GetInvitationRequest) (*GetInvitationResponse, error)
 	// Submits the public keys of a new signer, or the replacement keys of an existing signer.
@@ -383,6 +402,9 @@ func (UnimplementedCoordinatorServiceServer) SubmitProposal(context.Context, *Su
 }
 func (UnimplementedCoordinatorServiceServer) GetPendingChanges(context.Context, *GetPendingChangesRequest) (*GetPendingChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetPendingChanges not implemented")
+}
+func (UnimplementedCoordinatorServiceServer) CreateInvitation(context.Context, *CreateInvitationRequest) (*CreateInvitationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateInvitation not implemented")
 }
 func (UnimplementedCoordinatorServiceServer) GetInvitation(context.Context, *GetInvitationRequest) (*GetInvitationResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetInvitation not implemented")
@@ -666,6 +688,24 @@ func _CoordinatorService_GetPendingChanges_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CoordinatorService_CreateInvitation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateInvitationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoordinatorServiceServer).CreateInvitation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CoordinatorService_CreateInvitation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoordinatorServiceServer).CreateInvitation(ctx, req.(*CreateInvitationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _CoordinatorService_GetInvitation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetInvitationRequest)
 	if err := dec(in); err != nil {
@@ -782,6 +822,10 @@ var CoordinatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetPendingChanges",
 			Handler:    _CoordinatorService_GetPendingChanges_Handler,
+		},
+		{
+			MethodName: "CreateInvitation",
+			Handler:    _CoordinatorService_CreateInvitation_Handler,
 		},
 		{
 			MethodName: "GetInvitation",

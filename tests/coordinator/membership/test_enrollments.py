@@ -5,14 +5,16 @@ from typing import Any
 
 import pytest
 
+from coordinator.membership import enrollments
 from coordinator.membership.operator_changes import withdraw
 from coordinator.membership.store import INVITATION_LIFETIME
 from quorumseal.frozen import replace
 from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
+from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.statements.policy_settings import AgentKey
 from tests.harness.documents import DAY, signer
-from tests.harness.grpc_org import TLS, GrpcOrg, enrollment_of, error_of, now
+from tests.harness.grpc_org import TLS, GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
 from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import key, secret
 from tests.harness.waiting import eventually
@@ -203,3 +205,75 @@ def test_an_enrollment_is_dropped_when_its_sponsors_key_is_blocked_or_replaced(
     else:
         grpc_org.block("dan", "alice bob", keys=frozenset({key("dan").id, key("dan/witness").id}))
     assert (enrolled(grpc_org), may_call(grpc_org, "carol/false")) == ([], False)
+
+
+def invite_as(grpc_org: GrpcOrg, administrator: str, label: str) -> None:
+    """Have an administrator register the labeled key, such as ``erin/first``, as an invitation for erin."""
+    grpc_org.link(administrator).create_invitation(label.partition("/")[0], secret(label).public)
+
+
+def test_only_an_administrator_can_create_an_invitation(grpc_org: GrpcOrg) -> None:
+    invite_as(grpc_org, "alice", "bob/invitation")
+    grpc_org.link(secret("bob/invitation")).enroll(enrollment_of("bob/2", secret("bob/invitation")))
+    for caller in "dan", "bob/2":  # The second caller has only enrolled under an administrator's name.
+        assert error_of(invite_as, grpc_org, caller, "erin/invitation").code == "invitation.not_allowed"
+    assert grpc_org.link("dan").get_pending().invited == ()
+
+
+def test_an_invitation_needs_a_valid_name_and_a_valid_key_that_has_no_other_use(grpc_org: GrpcOrg) -> None:
+    create = grpc_org.link("alice").create_invitation
+    assert error_of(create, "erin", secret("bob/witness").public).code == "key.taken"
+    assert error_of(create, "Erin!", secret("erin/invitation").public).code == "message.malformed"
+    short = wire.CreateInvitationRequest(name="erin", public_key=b"short").SerializeToString()
+    refusal = error_of(call_raw_rpc, grpc_org, "CreateInvitation", short, token_of("alice"))
+    assert refusal.code == "message.malformed"
+    assert grpc_org.link("dan").get_pending().invited == ()
+
+
+def test_a_new_invitation_replaces_only_the_same_administrators_invitation(grpc_org: GrpcOrg) -> None:
+    for administrator, label in ("alice", "erin/1"), ("bob", "erin/2"):
+        invite_as(grpc_org, administrator, f"{label}/invitation")
+        voucher = secret(f"{label}/invitation")
+        grpc_org.link(voucher).enroll(enrollment_of(label, voucher))
+    invite_as(grpc_org, "bob", "erin/2/invitation")  # A retry must not discard the enrollment.
+    invite_as(grpc_org, "alice", "erin/3/invitation")
+    assert enrolled(grpc_org) == [("erin", key("erin/2"))]
+    assert (may_call(grpc_org, "erin/1"), may_call(grpc_org, "erin/2")) == (False, True)
+
+
+def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_blocked(
+    grpc_org: GrpcOrg,
+) -> None:
+    for name in "erin", "frank":
+        invite_as(grpc_org, "carol", f"{name}/invitation")
+    used, unused = secret("erin/invitation"), secret("frank/invitation")
+    grpc_org.link(used).enroll(enrollment_of("erin", used))
+    grpc_org.block("carol", "alice bob")
+    assert error_of(grpc_org.link(unused).enroll, enrollment_of("frank", unused)).code == "invitation.expired"
+    assert (enrolled(grpc_org), may_call(grpc_org, "erin")) == ([], False)
+
+
+def test_an_invitation_ends_when_its_creators_agent_key_leaves_the_policy(grpc_org: GrpcOrg) -> None:
+    invite_as(grpc_org, "carol", "erin/invitation")
+    agents = tuple(agent for agent in SETTINGS.agents if agent.name != "carol")
+    log = replace(
+        POLICY.log, witnesses=tuple(w for w in POLICY.log.witnesses if w.key != key("carol/witness"))
+    )
+    notes = replace(SETTINGS, agents=agents).to_json()
+    grpc_org.link("alice").put_proposal(grpc_org.propose(notes=notes, log=log))
+    voucher = secret("erin/invitation")
+    assert (
+        error_of(grpc_org.link(voucher).enroll, enrollment_of("erin", voucher)).code == "invitation.expired"
+    )
+
+
+def test_each_administrator_has_their_own_limit_on_open_invitations(
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(enrollments, "MAX_OPEN_INVITATIONS", 2)
+    for label in "erin/1", "frank/1", "frank/2":
+        invite_as(grpc_org, "alice", label)
+    assert error_of(invite_as, grpc_org, "alice", "grace/1").code == "invitation.too_many"
+    invite_as(grpc_org, "bob", "heidi/1")
+    assert grpc_org.link("dan").get_pending().invited == ("erin", "frank", "heidi")
+    assert len(grpc_org.api._membership.directory.snapshot.credentials) == 3

@@ -278,6 +278,10 @@ def calls() -> Iterator[bytes]:
         ("GetPolicy", b"{}"),
         *(("SubmitProposal", proposed + proposal % by) for by in (b"alice", b"alice bob")),
         ("GetPendingChanges", b"{}"),
+        (
+            "CreateInvitation",
+            b'{"name":"zoe","public_key":"%b"}' % b64encode(secret("zoe/invitation").public.raw),
+        ),
         ("GetInvitation", b"{}"),
         (
             "Enroll",
