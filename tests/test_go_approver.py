@@ -26,7 +26,7 @@ def add_bob(org: ProcessOrg) -> None:
     policy = org.run("alice", "policy show --toml").out
     policy = policy.replace("[witnesses]\n", '[witnesses]\nmembers = ["alice", "carol"]\n')
     (org.computer("alice") / "policy.toml").write_text(policy)
-    org.run("alice", f"policy edit policy.toml --add bob=security --key {fingerprint} --yes")
+    org.run("alice", f"policy edit policy.toml --add bob=security --key bob/{fingerprint} --yes")
     org.sign_proposal("carol")
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Interactive prompts, which are written to standard error so that they do not corrupt ``--json`` output."""
 
+import os
 import sys
 from argparse import ArgumentParser
 from collections.abc import Callable
@@ -10,6 +11,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.platforms.console import discard_pending_input, is_terminal
 from quorumseal.system.files import read_bytes
+from quorumseal.terminal.layout import detect_output_style, wrap
 
 _MAX_PASSPHRASE_BYTES: Final = 4096
 
@@ -37,7 +39,9 @@ def ask(prompt: str) -> str:
         reason = "Cannot prompt for confirmation because standard input is not a terminal. Nothing was signed"
         raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
     discard_pending_input()
-    sys.stderr.write(prompt)
+    # The terminal would break a long prompt in the middle of a word. Four columns are left for the answer.
+    lines = wrap(prompt.rstrip(), detect_output_style(sys.stderr, os.environ).width - 4)
+    sys.stderr.write("\n".join(lines) + " ")
     sys.stderr.flush()
     return sys.stdin.readline().strip()
 

@@ -242,14 +242,6 @@ def unconfirmed_texts(publisher: LaggingAgent) -> tuple[str, str]:
     return f'The publisher "{publisher.owner}" has not confirmed {event}', next_step
 
 
-def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:
-    descriptions = {
-        key_text(key) + "".join(f" (agent {fingerprint(agent)})" for agent in rest)
-        for key, *rest in enrollments
-    }
-    return all_of(descriptions)
-
-
 _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "and": all_of,
     "or": lambda names: all_of(names, "or"),
@@ -271,7 +263,6 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "key": key_text,
     "former_key": former_key_text,
     "release_key": release_key_text,
-    "enrollments": _enrollments_text,
     "signer": _signer_text,
     "threshold": threshold_text,
     "thresholds": lambda groups: all_of(map(threshold_text, groups)),

@@ -15,6 +15,9 @@ CHANGE_TEMPLATES: Final = {
     "key_added": "Add a new {purpose} key for {about}: {key:key}",
     "passkey_added": "Add a passkey for {about}, registered at {key.application:untrusted}: "
     "{key:fingerprint}",
+    "keys_unconfirmed": "Add new keys for {about}.",
+    "passkey_unconfirmed": "Add a passkey for {about}, registered at {key.application:untrusted}.",
+    "root_key_unconfirmed": "Allow the new everyday key of {name} to sign policy changes.",
     "key_removed": "Remove {about}'s {purpose} key without revoking it: {key:key}",
     "key_revoked": "Revoke {about}'s {purpose} key: {key:key}",
     "second_key_added": "Add a second key (ML-DSA-44) to {about}'s {purpose} key. New fingerprint: {key:key}",

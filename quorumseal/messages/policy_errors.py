@@ -8,6 +8,10 @@ from quorumseal.messages.formatting import fill_template
 from quorumseal.policy.report_types import PolicyError
 
 _CORRECT: Final = "Correct the policy, and run the command again."
+_ASK_FOR_REPLY: Final = (
+    'Call {name}, and add --key with the line that their "join" or "key rotate" printed, or with '
+    "{name}/FINGERPRINT."
+)
 _DO_NOT_SIGN: Final = "Do not sign this proposal, and warn the other signers."
 _LOWER: Final = "Add a member, or lower the threshold."
 _OWN_ROLE: Final = "Give that signer its own role, and use the role only in a release rule's requesters."
@@ -113,15 +117,15 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "unblock_needs_fingerprint": ("Cannot unblock {name:quoted} by name, because one of their own keys "
         "may have reported a theft", "Ask them which keys they still have, and unblock only those keys by "
         "fingerprint. To list the fingerprints, run:", "policy show --keys"),
-    "several_enrollments": ("More than one set of keys has been enrolled as {name}: {keys:enrollments}",
-        'Ask {name} which fingerprints "join" displayed, and add --key with one that only their set has.'),
-    "enrollment_unconfirmed": ("Only the coordinator claims that the enrolled keys belong to {name}",
-        'Ask {name} for the fingerprint that "join" displayed, and add --key FINGERPRINT.'),
-    "enrollment_only_classical": ("Only a classical key confirms that the enrolled keys belong to {name}, "
-        "and a quantum computer could forge its signature",
-        "Ask {name} for the fingerprint of their agent key, and add --key FINGERPRINT."),
-    "confirmed_key_missing": ("The proposed policy does not list the key {fingerprint:quoted}",
-        "Check the fingerprint with the key's owner again. If it is correct, warn the other signers."),
+    "several_enrollments": ("More than one set of keys has been enrolled as {name}", _ASK_FOR_REPLY),
+    "enrollment_unconfirmed": ("Nobody has confirmed that the enrolled keys belong to {name}",
+        _ASK_FOR_REPLY),
+    "reply_insufficient": ("The fingerprint from {name} does not cover all of the proposal's new keys for "
+        "{name}", "The fingerprint must be that of a new key, and of a hybrid key if {name} has one. If you "
+        'used the whole line that "join" printed, do not sign, and warn the other administrators.'),
+    "confirmed_key_missing": ("The proposal does not list the key that you entered under the name {name}",
+        "Check the line or fingerprint with {name} again. If it is correct, someone has replaced the keys, "
+        "so warn the other administrators."),
 
     # Proposals that must not be signed.
     "wrong_organization": ("The coordinator's proposal does not create {organization}", _DO_NOT_SIGN),

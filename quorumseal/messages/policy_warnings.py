@@ -90,7 +90,7 @@ NOTICE_TEMPLATES: Final = {
     "blocks_unseen": "The new log blocks keys of {owners:and} that are not blocked in your copy of the log. "
     "Sign only if a colleague confirms that their copy has these blocks, because the next policy change "
     "revokes blocked keys unless it unblocks them.",
-    "key_reused": "{name} gets a key that was previously listed for {former_owner}: {key:key}",
+    "key_reused": "{name} gets a key that was previously listed for {former_owner}.",
     "key_added_since_theft": "{name} keeps a key that the thief may have added. Unless {name} recognizes it, "
     "revoke it too: {key:key}",
     "signed_with_blocked_key": "The key that signed this proposal for {name} is blocked. Call {name} to "

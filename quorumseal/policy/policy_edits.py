@@ -25,9 +25,9 @@ from quorumseal.policy.key_and_release_history import (
     find_owners,
     reuses_second_key,
 )
+from quorumseal.policy.key_confirmation import Reply, check_replies_listed, confirmed_among
 from quorumseal.policy.policy_config import PolicyConfig
 from quorumseal.policy.proposal_builder import DraftBase, Keyring, draft, keyring_of
-from quorumseal.policy.proposal_checks import check_confirmed_keys
 from quorumseal.policy.report_types import PolicyError, invalid
 from quorumseal.policy.satisfiability import check_policy_config
 from quorumseal.replay.key_blocks import listed_keys
@@ -58,10 +58,10 @@ class PolicyEditOptions(Frozen):
     """Fingerprints or signer names. A name selects all current and former keys except offline keys."""
     unblock: frozenset[str] = frozenset()
     """Names or fingerprints that select keys which are blocked but were not stolen."""
-    confirmed: frozenset[str] = frozenset()
-    """The fingerprints of new keys, which the proposer has obtained directly from the keys' owners."""
+    confirmed: frozenset[Reply] = frozenset()
+    """The replies that the administrator has received directly from the owners of new keys."""
     is_unattended: bool = False
-    """Whether the command runs with ``--yes``, so that no one will check the fingerprints on the screen."""
+    """Whether the command runs with ``--yes``, so that no one reads the screen or answers a prompt."""
     since: datetime | None = None
     """When the revoked keys were stolen, if the proposer knows."""
     renew: bool = False
@@ -108,7 +108,6 @@ def draft_change(
         if old.signing.get(name) and name in config.without_keys:
             continue
         if enrollment := _choose(name, enrollments, options, old, revoking, context):
-            _check_enrollment_confirmed(enrollment, signing.get(name, ()), agents.get(name), options)
             signing[name] = _with_enrolled(
                 signing.get(name, ()), enrollment, has_lost=_has_lost(name, old, revoking)
             )
@@ -134,7 +133,7 @@ def draft_change(
     proposal = draft(
         config, keyring, base, unblocks=unblocked - revoking, renews_root=options.renew_root, at=at
     )
-    check_confirmed_keys(proposal, options.confirmed)
+    check_replies_listed(proposal, options.confirmed)
     return proposal
 
 
@@ -347,34 +346,12 @@ def _choose(
         is_listed = {*enrollment.keys} <= {*old.keys_of(name)}
         if (is_vouched or is_invited) and not key_ids & barred and not is_listed:
             candidates[enrollment.keys] = enrollment
-    picked = [candidates[keys] for keys in candidates if options.confirmed & set(map(fingerprint, keys))] or [
+    picked = [candidates[keys] for keys in candidates if confirmed_among(name, keys, options.confirmed)] or [
         *candidates.values()
     ]
     if len(picked) > 1 and (is_named or lacks_keys):
-        raise PolicyError("enrollment.unconfirmed", "several_enrollments", name=name, keys=[*candidates])
+        raise PolicyError("enrollment.unconfirmed", "several_enrollments", name=name)
     return picked[0] if len(picked) == 1 else None
-
-
-def _check_enrollment_confirmed(
-    enrollment: Enrollment, current: tuple[Key, ...], agent: Key | None, options: PolicyEditOptions
-) -> None:
-    """Refuse to list keys with ``--yes`` if only the coordinator claims that they belong to the signer.
-
-    Every key in an enrollment has signed it, so one key that is known to be genuine vouches for the rest.
-    If the signer has or gains a hybrid key, a classical key alone cannot vouch for an agent's enrollment.
-    Otherwise, an attacker who forges classical signatures could enroll hybrid keys of their own.
-    """
-    if not options.is_unattended:
-        return
-    known = {key for key in enrollment.keys if fingerprint(key) in options.confirmed}
-    known |= {*current} & {enrollment.voucher, enrollment.key}
-    if not known:
-        raise PolicyError("enrollment.unconfirmed", "enrollment_unconfirmed", name=enrollment.name)
-    if agent is not None and agent == enrollment.agent_key:
-        known.add(agent)
-    involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *current, *filter(None, [agent])))
-    if enrollment.agent_key and involves_hybrid and not any(key.is_hybrid for key in known):
-        raise PolicyError("enrollment.unconfirmed", "enrollment_only_classical", name=enrollment.name)
 
 
 def _with_enrolled(current: tuple[Key, ...], enrollment: Enrollment, *, has_lost: bool) -> tuple[Key, ...]:

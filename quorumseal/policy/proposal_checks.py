@@ -7,7 +7,6 @@ proposal is converted to ``policy.toml``, parsed, and drafted again, and the res
 byte. A proposal that passes therefore contains only the kinds of data that the screens know how to display.
 """
 
-from collections.abc import Set
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -15,7 +14,6 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.policy.bootstrap import draft_log_change
-from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext, hybrid_keys_of, reuses_second_key
 from quorumseal.policy.key_share_holders import check_holders
 from quorumseal.policy.policy_config import policy_config_of
@@ -155,15 +153,6 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
     is_timely = is_renewed or policy.expires == state.policy.expires
     is_planned = is_planned_log(state.policy, policy)  # Only an administrator has a reason to propose this.
     return same and is_timely and not (is_planned or is_retirement(proposal, context))
-
-
-def check_confirmed_keys(proposal: Proposal, fingerprints: Set[str]) -> None:
-    """Reject a proposal that omits a key whose fingerprint the signer obtained from the key's owner."""
-    keyring = keyring_of(proposal.policy)
-    listed = {fingerprint(key) for name in keyring.signing for key in keyring.keys_of(name)}
-    listed.update(map(fingerprint, proposal.root.keys if proposal.root else ()))
-    if missing := fingerprints - listed:
-        raise unsafe("confirmed_key_missing", fingerprint=min(missing))
 
 
 def check_since(proposal: Proposal, context: PolicyContext, since: datetime) -> None:

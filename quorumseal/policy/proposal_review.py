@@ -274,7 +274,7 @@ def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[Po
         for key in after.keys_of(name):
             if all(key.id != own.id for own in before.keys_of(name)):
                 for former_owner, _ in find_owners(history, {key.id}).values():
-                    yield notice("key_reused", name=name, former_owner=former_owner, key=key)
+                    yield notice("key_reused", name=name, former_owner=former_owner)
 
 
 def new_offline_keys(root: Root, policy: Policy, state: LogState) -> list[tuple[str, Key]]:

@@ -4,6 +4,9 @@
 An invitation is one line of text, such as ``alice@acme@coordinator.acme.example:7443/aoBkB9jt…``. Its last
 part contains a secret that authenticates the invitee. If the coordinator has a self-signed certificate, that
 part also contains the certificate's fingerprint, which prevents a man-in-the-middle attack.
+
+An administrator's agent appends a name and a verification code to the line, in its ``introductions`` module.
+This parser refuses such a code, because the coordinator must not be able to supply one.
 """
 
 import os

@@ -11,6 +11,7 @@ from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.messages.status_size import find_size_warning
 from quorumseal.policy.bootstrap import preview_first_policy
+from quorumseal.policy.key_confirmation import find_unconfirmed_keys, hide_keys
 from quorumseal.policy.key_kinds import describe_touch, warn_of_classical_quorums
 from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions
@@ -23,7 +24,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
-from signer_agent.organization.proposals import read_policy_context
+from signer_agent.organization.proposals import open_enrollments, read_policy_context
 from signer_agent.organization.screens import draw_marked, draw_review, draw_size_warning, open_screen
 from signer_agent.organization.shipped_changes import (
     add_shipped_option,
@@ -71,6 +72,8 @@ def _check_change(agent: Agent, path: str, lists: list[str], *, as_json: bool) -
     config = read_policy_file(path, policy_config_of(context.state.root, context.state.policy))
     proposal = draft_checked(agent, config, PolicyEditOptions(), context)
     root, review = proposal.root or context.state.root, review_change(proposal, context, at=now())
+    enrollments = open_enrollments(agent.transport.get_pending(), context.state)
+    review = hide_keys(review, find_unconfirmed_keys(proposal, context.state, enrollments, ()))
     review = replace(review, warnings=(*review.warnings, *warn_of_classical_quorums(root, proposal.policy)))
     notes = notice_texts(describe_touch(root, proposal.policy))
     screen, copies = open_screen(as_json=as_json), {digest_of_list(listed): listed for listed in lists}

@@ -1,31 +1,152 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two lines that a new signer and the administrators send each other, without the coordinator.
 
-An administrator sends the *invitation*, to which their own agent has added the verification code of its log.
-The new signer's agent checks that code, so the coordinator cannot show it an invented organization.
+An administrator sends the *invitation*, to which their own agent has added their name and the verification
+code of its log. The new signer's agent checks that code, so the coordinator cannot show it an invented
+organization.
+
+The new signer sends each administrator the *reply*, with their name, the fingerprint of a new key, and the
+code of their own log. The administrator's agent checks all three. A swapped enrollment or a split view is
+therefore detected even if the new signer accepted a false invitation.
 """
 
 import re
+from collections.abc import Sequence
+from contextlib import suppress
 
-from quorumseal.errors import require
-from quorumseal.messages.formatting import format_log_verification_code
+from quorumseal.cli.prompts import ask, declined
+from quorumseal.errors import UserFacingError, require
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.signers import Key
+from quorumseal.messages.formatting import format_log_verification_code, root_text
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_confirmation import (
+    Reply,
+    check_all_confirmed,
+    check_replies_listed,
+    find_reply,
+    find_unconfirmed_keys,
+)
+from quorumseal.policy.policy_edits import PolicyEditOptions
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.invitations import Invitation, read_invitation
-from signer_agent.organization.screens import code_as_argument
+from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+from signer_agent.agent import Agent
+from signer_agent.organization.join_confirmation import check_code_of_log
+from signer_agent.organization.key_selection import find_key
+from signer_agent.organization.screens import code_as_argument, draw_code
 
 
-def write_invitation(invitation: Invitation, state: LogState) -> str:
-    """Return the line that a member sends to a new signer: the invitation, and the code of their own log.
+class SentCode(Frozen, kw_only=False):
+    """The end of an administrator's invitation. Anyone could have written it, so the invitee must ask."""
+
+    inviter: str
+    code: str
+
+
+def write_invitation(invitation: Invitation, state: LogState, inviter: str) -> str:
+    """Return the line that ``inviter`` sends to a new signer, with the code of the inviter's own log.
 
     The invitation is parsed again, because its fields may come from the coordinator, which must not be able
     to put a code of its own into the line.
     """
     is_ours = read_invitation(str(invitation)).organization == state.root.organization
     require(is_ours, "invitation.malformed")
-    return f"{invitation}/{code_as_argument(format_log_verification_code(state))}"
+    return f"{invitation}/{inviter}/{_code_of(state)}"
 
 
-def split_invitation(line: str) -> tuple[Invitation, str | None]:
+def split_invitation(line: str) -> tuple[Invitation, SentCode | None]:
     """Parse a line into its invitation and its verification code. The operator's invitations have no code."""
-    found = re.fullmatch(r"(.+)/([0-9]+:[0-9-]+)", line.strip())
-    return (read_invitation(found[1]), found[2]) if found else (read_invitation(line), None)
+    if found := re.fullmatch(r"(.+)/([a-z0-9._-]{1,64})/([0-9]+:[0-9-]+)", line.strip()):
+        return read_invitation(found[1]), SentCode(found[2], found[3])
+    return read_invitation(line), None
+
+
+def reply_of(name: str, keys: Sequence[Key], state: LogState) -> Reply:
+    """Return the reply for a signing key and an agent key. It names the agent key if that key is new."""
+    is_agent_listed = keys[-1] in keyring_of(state.policy).keys_of(name)
+    return Reply(name, fingerprint(keys[0] if is_agent_listed else keys[-1]), _code_of(state))
+
+
+def draw_reply(screen: Screen, reply: Reply, state: LogState) -> None:
+    """Tell the owner of new keys how to confirm them to the administrators."""
+    screen.line(
+        f"The change must be signed by {root_text(state.root)}. Send each of them this line yourself:"
+    )
+    screen.command("", str(reply))
+    screen.line("In a call, you can instead read them the 50 digits after your name.")
+
+
+def own_replies(agent: Agent) -> set[Reply]:
+    """Return replies for the keys on this computer, which their owner does not need to confirm."""
+    settings = agent.settings
+    keys = map(find_key, filter(None, (settings.key, settings.next_key, str(settings.agent_key))))
+    return {Reply(settings.name, fingerprint(key)) for key in keys if key}
+
+
+def confirm_new_keys(
+    agent: Agent,
+    screen: Screen,
+    proposal: Proposal,
+    state: LogState,
+    enrollments: Sequence[Enrollment],
+    options: PolicyEditOptions,
+) -> None:
+    """Fail unless the owners have confirmed all new keys in a proposal, through ``--key`` or at a prompt."""
+    replies, own = {*options.confirmed}, own_replies(agent)
+    unconfirmed = find_unconfirmed_keys(proposal, state, enrollments, own)
+    for name, keys in unconfirmed.items():
+        if not options.is_unattended and all(reply.name != name for reply in replies):
+            replies.add(_ask_for_reply(screen, name, is_phone=all(key.is_passkey for key in keys)))
+    check_replies_listed(proposal, replies)
+    check_all_confirmed(find_unconfirmed_keys(proposal, state, enrollments, replies | own), replies)
+    for reply in replies:
+        _check_code(agent, reply, state)
+    for name, keys in unconfirmed.items():
+        screen.say(Severity.PROVED, f"The new keys match what you received from {name}.", indent=GAP)
+        has_log = not all(key.is_passkey for key in keys)
+        if has_log and not any(reply.code for reply in replies if reply.name == name):
+            heading = f'Read this code to {name}. Sign only if "quorumseal join --code" accepts it there.'
+            draw_code(screen, heading, format_log_verification_code(state))
+
+
+def _ask_for_reply(screen: Screen, name: str, *, is_phone: bool) -> Reply:
+    """Prompt until the user enters a reply with this name, or a fingerprint that the person reads aloud."""
+    action = (
+        "type the fingerprint that their phone shows" if is_phone else "paste the line that they send you"
+    )
+    while answer := ask(f"Call {name}, and {action}: "):
+        reply = find_reply(answer) or find_reply(f"{name}/{answer}")
+        if reply and reply.name == name:
+            return reply
+        screen.line(
+            f'Enter a line that starts with "{name}/", or the 50 digits of the fingerprint. To cancel, press '
+            "Enter."
+        )
+    raise declined()
+
+
+def _check_code(agent: Agent, reply: Reply, state: LogState) -> None:
+    """Raise ``join.code`` unless a reply's code is in this agent's log, and covers the active policy."""
+    if reply.code is None:
+        return None
+    agent.sync_if_possible()  # The log may have grown while the administrator waited for the reply.
+    with suppress(UserFacingError):
+        active = load_policy(agent.history, state.policy.digest)
+        return check_code_of_log(reply.code, agent.replica, covering=active.position)
+    raise UserFacingError(
+        "join.code",
+        f"Nothing was signed, because the code from {reply.name} does not match your log and active policy",
+        f'The line may be older than the policy, so ask {reply.name} to run "quorumseal join" again for a '
+        f"new line. If that line does not match either, {reply.name} was shown a false log, and must join in "
+        "a new directory.",
+    )
+
+
+def _code_of(state: LogState) -> str:
+    return code_as_argument(format_log_verification_code(state))

@@ -15,7 +15,7 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.policy import Action
-from quorumseal.messages.formatting import all_of, format_log_verification_code, root_text
+from quorumseal.messages.formatting import all_of, format_log_verification_code
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_edits import PolicyEditOptions
 from quorumseal.policy.proposal_builder import keyring_of
@@ -28,7 +28,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
-from signer_agent.organization.introductions import split_invitation
+from signer_agent.organization.introductions import SentCode, draw_reply, reply_of, split_invitation
 from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
 from signer_agent.organization.join_recovery import follow_recovery
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
@@ -79,10 +79,10 @@ def run(options: Options) -> int:
     home, screen = AgentHome.find(options.home), open_screen(as_json=options.json)
     is_air_gapped = bool(options.out or options.source)
     is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation, sent_code = (None, None) if is_resuming else _read_invitation(options.line)
+    invitation, sent = (None, None) if is_resuming else _read_invitation(options.line)
     # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
     is_code_sent = options.line not in (None, "-") or options.code is None
-    options.code = sent_code if options.code is None and not options.yes else options.code
+    options.code = sent.code if sent and options.code is None and not options.yes else options.code
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
         chosen = prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes)
@@ -114,7 +114,7 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_invitation(line: str | None) -> tuple[Invitation, str | None]:
+def _read_invitation(line: str | None) -> tuple[Invitation, SentCode | None]:
     if line in (None, "-"):
         line = ask("Enter your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
     return split_invitation(line or "")
@@ -203,7 +203,12 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
     settings, home, is_listed = agent.settings, agent.home, _is_listed(agent, state)
     if as_json:
         code = format_log_verification_code(state)
-        print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code})
+        reply = (
+            None
+            if is_listed or settings.key is None
+            else str(reply_of(settings.name, own_keys(agent), state))
+        )
+        print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code, "reply": reply})
     elif settings.key is None:
         screen.say(Severity.PROVED, f"You joined {settings.organization} with read-only access to its log.")
         screen.command("To verify the log:", home.command("audit check"))
@@ -246,8 +251,7 @@ def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None
     """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
     name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organization
     screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your keys yet.")
-    screen.line(f"That change must be signed by {root_text(state.root)}. Read these fingerprints to them:")
-    screen.facts(zip(("Signing key", "Agent key"), map(fingerprint, own_keys(agent)), strict=True))
+    draw_reply(screen, reply_of(name, own_keys(agent), state), state)
     if name not in keyring.signing:
         subcommand = f"edit --add {name}=ROLE"
     elif not keyring.signing[name]:

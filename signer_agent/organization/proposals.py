@@ -21,8 +21,9 @@ from quorumseal.keys.key_loader import unlock_key
 from quorumseal.messages.formatting import all_of, awaited_text, expiry_text, root_text
 from quorumseal.messages.policy_changes import changes_to_json
 from quorumseal.messages.policy_warnings import notice_texts
-from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.key_confirmation import Reply, find_reply, find_unconfirmed_keys, hide_keys
 from quorumseal.policy.key_kinds import warn_of_classical_signatures
 from quorumseal.policy.policy_config import offline_keys_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, assumed_theft_time
@@ -50,6 +51,7 @@ from quorumseal.terminal.summary_line import Viewer, status_command
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
+from signer_agent.organization.introductions import confirm_new_keys, own_replies
 from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import TRANSFER_HINT, draw_marked, draw_review, open_screen
 from signer_agent.organization.shipped_changes import (
@@ -72,7 +74,7 @@ class KeyChangeOptions:
     """The options that ``add_key_change_options`` adds."""
 
     since: datetime | None
-    key: list[str]
+    key: list[Reply]
 
 
 def add_key_change_options(parser: ArgumentParser) -> None:
@@ -87,9 +89,9 @@ def add_key_change_options(parser: ArgumentParser) -> None:
         "--key",
         action="append",
         default=[],
-        type=read_fingerprint,
-        metavar="FINGERPRINT",
-        help="the fingerprint of a new key, which its owner has given you directly",
+        type=_read_reply,
+        metavar="REPLY",
+        help="the line that the owner of a new key sent you, or NAME/FINGERPRINT",
     )
 
 
@@ -189,7 +191,9 @@ def show_and_sign(
             screen.say(Severity.WARNING, f"This change would end {urgent}. Let it finish first, if you can.")
     screen.say(Severity.WAITING, question)
     renewal = f"Renew the policy, although it already lasts until {expiry_text(proposal.policy.expires)}."
-    draw_review(screen, review, if_unchanged=renewal)
+    enrollments = open_enrollments(agent.transport.get_pending(), state)
+    unconfirmed = find_unconfirmed_keys(proposal, state, enrollments, own_replies(agent))
+    draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
     classical = warn_of_classical_signatures(proposal, context, {*filter(None, map(find_key, sources))})
@@ -233,6 +237,7 @@ def show_and_sign(
             " these releases anyway, run this command again in a terminal without --yes.",
             cause="unproven",
         )
+    confirm_new_keys(agent, screen, proposal, state, enrollments, options)
     confirm(yes=options.is_unattended)
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
@@ -378,6 +383,12 @@ def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
 def _since_option(since: datetime | None) -> str:
     """Return the ``--since`` option with which other signers' agents can check the revocation's cutoff."""
     return "" if since is None else f" --since {since.replace(tzinfo=None).isoformat().removesuffix(':00')}"
+
+
+def _read_reply(text: str) -> Reply:
+    if reply := find_reply(text):
+        return reply
+    raise ArgumentTypeError("expected the line that the key's owner sent you, or NAME/FINGERPRINT")
 
 
 def read_time(text: str) -> datetime:

@@ -24,6 +24,7 @@ from quorumseal.keys.key_loader import (
 )
 from quorumseal.messages.formatting import root_text
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_confirmation import Reply
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
@@ -31,6 +32,7 @@ from quorumseal.rules.proposals import Enrollment
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
+from signer_agent.organization.introductions import reply_of
 from signer_agent.organization.key_selection import (
     ChosenKey,
     KeyOptions,
@@ -95,10 +97,12 @@ def run(options: Options) -> int:
         )
         confirm(yes=options.yes)
         _enroll(agent, chosen, current, agent_file, is_spare=options.spare)
+        reply = reply_of(agent.settings.name, (new, Key.of(read_public_key(str(agent_file)))), state)
         if options.json:
-            print_json({"done": True, "key": fingerprint(new), "agent_key": agent_key, "source": source})
+            keys = {"key": fingerprint(new), "agent_key": agent_key}
+            print_json({"done": True, **keys, "source": source, "reply": str(reply)})
         else:
-            _draw_enrolled(agent, state, source, is_spare=options.spare)
+            _draw_enrolled(agent, state, source, reply, is_spare=options.spare)
     return ExitCode.DONE
 
 
@@ -143,10 +147,11 @@ def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, 
     agent.transport.enroll(sign_enrollment(enrollment, [*vouchers, *keys]))
 
 
-def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool) -> None:
+def _draw_enrolled(agent: Agent, state: LogState, source: str, reply: Reply, *, is_spare: bool) -> None:
     screen = open_screen(as_json=False)
     screen.say(Severity.WAITING, f"The new key is enrolled. It must be approved by {root_text(state.root)}.")
     screen.add("Read the fingerprints of the new key and the agent key to the administrators.")
+    screen.command("If their agents ask for a line from you, send them this one:", str(reply))
     if is_spare:
         screen.add(f"Store the spare key separately from this computer: {shell_quote(source)}")
     if agent.is_air_gapped:

@@ -8,13 +8,13 @@ from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.messages.formatting import all_of
 from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.key_confirmation import check_replies_listed
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_diff import compare_policies
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.proposal_checks import (
     changes_only_log,
     check_change,
-    check_confirmed_keys,
     check_since,
     check_sponsored,
 )
@@ -40,8 +40,10 @@ Review and sign a proposed change to the policy.
 If there is no proposal, this command drafts one from the pending key changes:
 it revokes blocked keys, and adds the keys that their owners have enrolled.
 
-With --yes, you must specify another administrator's proposal by name, unless
-the proposal changes only the log."""
+If the proposal adds someone's keys, you paste the line that they send you.
+
+With --yes, you must pass that line to --key. You must also specify another
+administrator's proposal by name, unless the proposal changes only the log."""
 
 
 class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
@@ -146,7 +148,7 @@ def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
 def _check(proposal: Proposal, context: PolicyContext, options: PolicyEditOptions) -> None:
     check_sponsored(proposal, context, at=now())
     check_change(proposal, context, at=now())
-    check_confirmed_keys(proposal, options.confirmed)
+    check_replies_listed(proposal, options.confirmed)
     if options.since is not None:
         check_since(proposal, context, options.since)
 

@@ -17,7 +17,8 @@ a prompt followed by an answer, the answer is typed. Passphrase prompts are igno
 have no passphrase. For the same reason, ``join`` needs ``add="--new-key --no-passphrase --no-at-login"``.
 
 Put an example value that differs in every run, such as an invitation, into ``Guide.values``. To see the real
-output of every command, for example to paste it into the page, run pytest with ``-s``.
+output of every command, for example to paste it into the page, run pytest with ``-s``. The reply that
+``join`` prints is added automatically, for ``REPLY`` in a command and for ``NAME/[...]`` at a prompt.
 """
 
 import fcntl
@@ -160,7 +161,10 @@ class Guide:
 
     def run(self, computer: str, beginning: str, *, add: str = "", exit_code: int = 0) -> str:
         """Run a command as ``start`` does, check its exit code and its output, and return the output."""
-        return self.start(computer, beginning, add=add).finish(exit_code=exit_code)
+        printed = self.start(computer, beginning, add=add).finish(exit_code=exit_code)
+        for reply, name in re.findall(r"(?m)^ +((\S+)/\d{5}-\S+)$", printed):
+            self.values["REPLY"], self.values[f"send you: {name}/[...]"] = reply, f"send you: {reply}"
+        return printed
 
     def block(self, language: str, index: int = 0) -> str:
         """Return the text of a code block in the given language, such as the first ``toml`` block."""

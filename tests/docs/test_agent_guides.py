@@ -69,14 +69,13 @@ def test_approvers_see_and_save_attached_evidence(team: ProcessOrg) -> None:
 def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg) -> None:
     guide = Guide("how-to/rebuild.md", team)
     invitation = re.findall(r"\S+@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))[0]
-    joined = guide.run("rebuilder", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
+    guide.run("rebuilder", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
     guide.run("alice", "quorumseal policy show")
     policy = team.computer("alice") / "policy.toml"
     quorum = "quorum = { engineering = 1, release = 1, security = 1 }\n"
     policy.write_text(policy.read_text().replace(quorum, guide.block("toml")))
-    fingerprint = joined.split("Agent key")[1].split()[0]
-    guide.run("alice", "quorumseal policy edit", add=f"--key {fingerprint} --yes")
-    team.sign_proposal("bob")
+    guide.run("alice", "quorumseal policy edit", add="--key REPLY --yes")
+    team.sign_proposal("bob", f"--key {guide.values['REPLY']}")
 
     builds, settings = (
         team.computer("rebuilder") / "builds",

@@ -12,12 +12,14 @@ from urllib.request import Request, urlopen
 import pytest
 
 from coordinator.dashboard.settings import read_dashboard_settings
+from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.rpc.invitations import Invitation
 from tests.coordinator.notifications.harness import mail_receiver, web_receiver
 from tests.docs.guide import DOCS, Guide, check_output
 from tests.harness.authenticators import PAGE
 from tests.harness.cluster import is_listening
 from tests.harness.grpc_org import enrollment_of
+from tests.harness.keys import key
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 from tests.harness.waiting import eventually
 from tests.timestamps.authorities import RealAuthority, openssl_needed
@@ -52,6 +54,7 @@ def test_the_guide_to_phone_approvals_adds_a_passkey_to_the_policy(team: Process
         eventually(lambda: is_listening(int(dashboard.rpartition(":")[2])))
         (link,) = re.findall(r"\S+/#join/\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))
         enroll_passkey(link, dashboard)
+        guide.values["FINGERPRINT"] = fingerprint(key("pia/phone"))
         assert f"registered at {PAGE}" in guide.run("alice", "quorumseal policy edit")
         assert "The new policy is now active" in guide.run("bob", "quorumseal policy sign")
     guide.check_all_ran()

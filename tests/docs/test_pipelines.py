@@ -25,11 +25,10 @@ pytestmark = pytest.mark.slow
 
 
 def join(guide: Guide, computer: str, add: str = "") -> None:
-    """Run the guide's invitation and its ``join``, and remember the fingerprint that ``join`` prints."""
+    """Run the guide's invitation and its ``join``."""
     invited = guide.run(OPERATOR, "quorumseal coordinator invite")
     guide.values["INVITATION"] = re.findall(r"\S+@acme@\S+", invited)[0]
-    if fingerprints := re.findall(r"(?:\d{5}-){9}\d{5}", guide.run(computer, "quorumseal join", add=add)):
-        guide.values["FINGERPRINT"] = fingerprints[0]
+    guide.run(computer, "quorumseal join", add=add)
 
 
 def write_policy(team: ProcessOrg, *, requesters: str = "", tables: str = "") -> None:

@@ -25,7 +25,7 @@ def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
     with vault.sealed():
         assert "is sealed" in team.run("ci", join, exit_code=3).text
     fingerprint = re.findall(r"(?:\d{5}-){9}\d{5}", team.run("ci", join, exit_code=None).text)[0]
-    team.run("alice", f"policy edit --add ci=engineering --machine --key {fingerprint} --yes")
+    team.run("alice", f"policy edit --add ci=engineering --machine --key ci/{fingerprint} --yes")
     team.sign_proposal("bob")
 
     (team.computer("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))

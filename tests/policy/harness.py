@@ -8,9 +8,12 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.signers import Key
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.bootstrap import draft_first_policy
+from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
+from quorumseal.policy.key_confirmation import Reply, check_all_confirmed, find_unconfirmed_keys
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.report_types import PolicyError
@@ -104,7 +107,17 @@ def context_of(org: InMemoryOrg) -> PolicyContext:
 
 def draft_edit(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> Proposal:
     config = policy_config_of(org.state.root, org.state.policy)
-    return draft_change(config, PolicyEditOptions(**options), enrollments, context_of(org), at=org.now)
+    edit = PolicyEditOptions(**options)
+    proposal = draft_change(config, edit, enrollments, context_of(org), at=org.now)
+    if edit.is_unattended:
+        check_all_confirmed(
+            find_unconfirmed_keys(proposal, org.state, enrollments, edit.confirmed), edit.confirmed
+        )
+    return proposal
+
+
+def replies(name: str, *keys: Key) -> frozenset[Reply]:
+    return frozenset(Reply(name, fingerprint(confirmed)) for confirmed in keys)
 
 
 def with_signatures(org: InMemoryOrg, proposal: Proposal, by: str = "alice bob") -> Proposal:

@@ -8,7 +8,6 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
-from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.proposal_review import review_change
@@ -23,9 +22,10 @@ from tests.policy.harness import (
     enrollment,
     error_of,
     org_from_file,
+    replies,
 )
 
-ONLY_CLASSICAL = "Only a classical key confirms"
+UNCONFIRMED = "Nobody has confirmed"
 
 
 def hybrid(label: str, second: str = "") -> Key:
@@ -59,16 +59,16 @@ def test_listed_keys_can_gain_second_keys_without_a_warning() -> None:
 @pytest.mark.parametrize("signing", [hybrid("dan"), hybrid("dan/2"), key("dan/2")])
 def test_a_classical_key_alone_does_not_confirm_a_hybrid_key(signing: Key) -> None:
     org, forged = org_from_file(), dans(signing, hybrid("dan/2/witness"), key("dan"))
-    assert ONLY_CLASSICAL in error_of(lambda: draft_edit(org, forged, is_unattended=True))
-    compared = frozenset({fingerprint(hybrid("dan/2/witness"))})
+    assert UNCONFIRMED in error_of(lambda: draft_edit(org, forged, is_unattended=True))
+    compared = replies("dan", hybrid("dan/2/witness"))
     proposal = draft_edit(org, forged, is_unattended=True, confirmed=compared)
     assert keyring_of(proposal.policy).keys_of("dan") == forged.keys
 
 
 def test_the_fingerprint_of_a_classical_key_does_not_confirm_the_agent() -> None:
     org, forged = org_from_file(), enrollment("eve", agent_key=hybrid("eve/witness"))
-    compared, add = frozenset({fingerprint(key("eve"))}), {"eve": names("")}
-    assert ONLY_CLASSICAL in error_of(
+    compared, add = replies("eve", key("eve")), {"eve": names("")}
+    assert "does not cover all" in error_of(
         lambda: draft_edit(org, forged, add=add, is_unattended=True, confirmed=compared)
     )
 
@@ -77,7 +77,7 @@ def test_a_classical_spare_key_does_not_confirm_the_replacement_of_hybrid_keys()
     org = upgraded_org()
     apply_edit(org, replace(dans(key("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
     forged = dans(key("dan/2"), key("dan/2/witness"), key("dan/spare"))
-    assert ONLY_CLASSICAL in error_of(lambda: draft_edit(org, forged, is_unattended=True))
+    assert UNCONFIRMED in error_of(lambda: draft_edit(org, forged, is_unattended=True))
     draft_edit(
         org, replace(forged, agent_key=hybrid("dan/witness")), is_unattended=True
     )  # His own agent signed.
@@ -95,9 +95,7 @@ def test_a_hardware_key_returns_with_a_new_second_key_but_never_with_the_old_one
     org, add = upgraded_org(), {"dan": names("")}
     apply_edit(org, replace(dans(hybrid("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True))
     again = dans(hybrid("dan", "new"), hybrid("dan/2/witness"), key("dan/invitation"))
-    assert "Only the coordinator claims" in error_of(
-        lambda: draft_edit(org, again, add=add, is_unattended=True)
-    )
+    assert UNCONFIRMED in error_of(lambda: draft_edit(org, again, add=add, is_unattended=True))
     check_change(draft_edit(org, again, add=add), context_of(org), at=org.now)
     apply_edit(org, again, add=add)
     assert keyring_of(org.state.policy).signing["dan"] == (hybrid("dan", "new"), hybrid("dan/spare"))

@@ -36,6 +36,7 @@ from tests.policy.harness import (
     error_of,
     first_proposal,
     org_from_file,
+    replies,
     with_signatures,
 )
 
@@ -72,7 +73,9 @@ def org() -> InMemoryOrg:
 
 def test_listing_an_offline_key_shows_its_fingerprint_and_asks_for_a_comparison() -> None:
     org = org_from_file()
-    screen = screen_of(org, with_offline_keys(org, "alice/safe", confirmed={fingerprint(key("alice/safe"))}))
+    screen = screen_of(
+        org, with_offline_keys(org, "alice/safe", confirmed=replies("alice", key("alice/safe")))
+    )
     assert f"only policy changes: {fingerprint(key('alice/safe'))}" in screen
     assert f"Remove a key of alice from the root of trust: {fingerprint(key('alice'))}" in screen
     assert "Call alice and compare the fingerprints" in screen

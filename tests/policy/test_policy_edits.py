@@ -22,6 +22,7 @@ from tests.policy.harness import (
     enrollment,
     error_of,
     org_from_file,
+    replies,
     with_signatures,
 )
 
@@ -99,7 +100,7 @@ def test_an_impossible_policy_edit_is_refused_with_the_reason(
 
 
 def test_the_confirmed_fingerprint_selects_between_two_enrollments() -> None:
-    chosen = frozenset({fingerprint(key("eve/2"))})
+    chosen = replies("eve", key("eve/2"))
     added = draft_edit(
         org_from_file(), enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
     )
@@ -247,10 +248,10 @@ def test_revoking_by_name_revokes_all_of_a_signers_current_and_former_keys() -> 
 
 def test_an_unattended_edit_refuses_a_key_that_only_the_coordinator_vouches_for() -> None:
     org, new, false = org_from_file(), enrollment("carol/2"), enrollment("carol/false")
-    read_out = frozenset({fingerprint(key("carol/2"))})
+    read_out = replies("carol", key("carol/2"))
     assert holds(draft_edit(org, SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
     org.block("carol", "alice bob")
-    assert "Only the coordinator claims" in error_of(lambda: draft_edit(org, false, is_unattended=True))
+    assert "Nobody has confirmed" in error_of(lambda: draft_edit(org, false, is_unattended=True))
     assert "does not list the key" in error_of(lambda: draft_edit(org, false, confirmed=read_out))
     assert holds(
         draft_edit(org, new, is_unattended=True, confirmed=read_out), "carol", "carol/2 carol/2/witness"

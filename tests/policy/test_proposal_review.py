@@ -80,7 +80,7 @@ def test_the_review_warns_about_unrevoked_blocked_keys_and_relisted_keys() -> No
     org.block("rita", "alice bob")
     assert notice_texts(review(org, returning).warnings) == [
         "This change does not revoke the blocked keys of rita, so your users will continue to trust them.",
-        f"dan gets a key that was previously listed for dan: {fingerprint(key('dan'))}",
+        "dan gets a key that was previously listed for dan.",
     ]
 
 

@@ -20,7 +20,7 @@ publisher = "publisher"
 def add_publisher_and_signing_host(organization: RecoveryScenario) -> None:
     organization.tell("The root adds a publisher with one target, and a signing host.")
     publisher = organization.model.publisher = Member("publisher", "publishers", laptop="publisher")
-    options = f"--add publisher=publishers --machine --key {organization.join(publisher)}"
+    options = f"--add publisher=publishers --machine --key publisher/{organization.join(publisher)}"
     _adopt_target(organization, options, other_tables=signing_host.create_release_key(organization))
 
 

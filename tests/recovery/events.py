@@ -107,7 +107,7 @@ def add_member(organization: RecoveryScenario) -> None:
     organization.tell(f"{name} joins the organization in the role {role}.", "newcomer")
     member = Member(name, role, laptop=name)
     key = organization.join(member)
-    organization.change_policy(f"edit --add {name}={role} --key {key}")
+    organization.change_policy(f"edit --add {name}={role} --key {name}/{key}")
     model.members.append(member)
 
 
@@ -227,7 +227,7 @@ def recover_from_theft(organization: RecoveryScenario) -> None:
 
     # If a release becomes invalid only for lack of evidence, --yes is refused and a person must confirm.
     since = f"--since {theft.at.isoformat()}"
-    command = f"policy sign {since} --key {key} --json"
+    command = f"policy sign {since} --key {victim.name}/{key} --json"
     if theft.is_backdated or not model.has_complete_evidence(drafter):
         drafted = organization.run(drafter, command, types_yes=True)
     else:
@@ -236,7 +236,7 @@ def recover_from_theft(organization: RecoveryScenario) -> None:
 
     # A second signer who cannot confirm the draft checks it with the drafter, and signs without --since.
     options = since if model.has_complete_evidence(second) else ""
-    organization.run(second, f"policy sign {proposal} {options}", types_yes=True)
+    organization.run(second, f"policy sign {proposal} {options} --key {victim.name}/{key}", types_yes=True)
     organization.check_policy_adopted(second)
     model.record_recovery(drafter, replacement)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs commands for the members of an organization, and carries out its everyday procedures."""
 
+import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -229,7 +230,8 @@ class RecoveryScenario:
         """
         drafter, second = root_quorum or self.choose_root_quorum()
         proposal = self.proposal_in(self.run(drafter, f"policy {command} --yes --json"))
-        signed = self.run(second, f"policy sign {proposal} --yes")
+        replies = " ".join(re.findall(r"--key \S+", command))
+        signed = self.run(second, f"policy sign {proposal} {replies} --yes")
         self.check_policy_adopted(second)
         return signed
 

@@ -141,7 +141,7 @@ class _Attack:
             organization.tell(
                 f"The witnesses become {list_names(chosen)}, with a threshold of {self._threshold}."
             )
-            options = f"--add server=witnesses --machine --key {organization.join(server)}"
+            options = f"--add server=witnesses --machine --key server/{organization.join(server)}"
             drafter, _ = root_quorum = organization.choose_root_quorum()
             new = f"members = {[member.name for member in chosen]}\nthreshold = {self._threshold}"
             policy_file = organization.edit_policy_file(drafter, '# members = ["alice"]\nthreshold = 1', new)

@@ -75,9 +75,10 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
     measure("policy show", "alice", "policy show --json")
     measure("policy keys", "alice", "policy show --keys")
     measure("reapprove", "alice", "request --reapprove --yes")
-    for change, options in ("add", f"{name}=security --key {fingerprint(key(name))}"), ("remove", name):
-        measure(change, "alice", f"policy edit --{change} {options} --yes")
-        measure(f"sign {change}", "bob", f"policy sign {name_of(link.proposals[0])} --yes")
+    confirmed = f"--key {name}/{fingerprint(key(name))}"
+    for change, whom, options in ("add", f"{name}=security", confirmed), ("remove", name, ""):
+        measure(change, "alice", f"policy edit --{change} {whom} {options} --yes")
+        measure(f"sign {change}", "bob", f"policy sign {name_of(link.proposals[0])} {options} --yes")
         assert (name in org.state.policy.persons) == (change == "add")
     measure("renew", "alice", "policy edit --renew --yes")
     return counts

@@ -23,7 +23,7 @@ async function makePasskey(organization, name, invitation) {
   return {credential: rawId, key}
 }
 
-/** Return the passkey's fingerprint, as `quorumseal policy edit` shows it: 160 bits in ten groups of five digits. */
+/** Return the passkey's fingerprint, as `quorumseal policy sign` expects it: 160 bits in ten groups of five digits. */
 async function fingerprintOf(key) {
   const parts = [utf8('sk-ecdsa-sha2-nistp256@openssh.com'), utf8('nistp256'), fromBase64(key.public).slice(-65), utf8(location.hostname)]
   const groups = toHex(await hash(join(...parts.map(sshString)))).match(/.{4}/g).slice(0, 10)
@@ -60,6 +60,6 @@ async function openInvitation(organization, name, code) {
 }
 
 function showFingerprint(fingerprint) {
-  showScreen('Now call your policy administrator', subtitle('Read this key fingerprint to them. They should add you only if their screen shows the same one.'),
+  showScreen('Now call your policy administrator', subtitle('Read this key fingerprint to them. They must type it in before they can add you.'),
     element('p', 'code', fingerprint), subtitle('After they add you, you will be notified when a request needs approval from your role.'))
 }

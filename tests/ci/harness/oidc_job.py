@@ -24,7 +24,7 @@ def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
     (team.computer("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
     team.run(
-        "alice", f"policy edit policy.toml --add pipelines=jobs --machine --key {joined.json['key']} --yes"
+        "alice", f"policy edit policy.toml --add pipelines=jobs --machine --key {joined.json['reply']} --yes"
     )
     team.sign_proposal("bob")
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:

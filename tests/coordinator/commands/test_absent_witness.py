@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a restore without a witness causes no split view and loses nothing that was published."""
 
-import re
 import shutil
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
@@ -124,8 +123,7 @@ def test_a_confirmation_by_a_stolen_witness_key_does_not_count_for_its_replaceme
     team.run("alice", "key block carol --reason stolen --yes")
     invitation = team.run("bob", "key block carol --yes --json").json["invitation"]
     joined = team.join("carol-new", invitation, by="bob")
-    [new_key] = re.findall(r"Signing key (\S+)", joined.text)
-    team.run("alice", f"policy sign --since {theft} --key {new_key} --yes")
+    team.run("alice", f"policy sign --since {theft} --key {joined.reply} --yes")
     team.sign_proposal("bob")
     team.run("alice", "list")
     team.stop()

@@ -64,7 +64,7 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
         assert team.run("alice", "policy edit policy.toml --yes", exit_code=None).code == "key.offline"
         with drive(team, "alice"):
             name = team.run("alice", "policy edit policy.toml --yes --json").json["proposal"]
-        compared = " ".join(f"--key {key['key']}" for key in created)
+        compared = " ".join(f"--key {key['toml'].split()[0]}/{key['key']}" for key in created)
         log = team.carry_log("carol", "vault")
         shown = team.run("vault", f"policy show --from {log}").text
         assert f"quorumseal policy sign {name} --from {log} --out signed.transfer" in shown
@@ -92,7 +92,7 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
     for name in "bob", "carol":
         invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
         joined = team.join(f"{name}-new", invitation, "--new-key --no-passphrase --json").json
-        compared += f" --key {joined['key']}"
+        compared += f" --key {joined['reply']}"
     revocation = f"--unblock alice --revoke-key bob --revoke-key carol --since {since}{compared}"
     with drive(team, "alice"):
         careless = team.run("alice", f"policy sign --since {since}{compared} --yes", exit_code=None)
@@ -101,7 +101,7 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
         name = team.run("alice", f"policy edit {revocation} --yes --json").json["proposal"]
     with drive(team, "bob") as mounted:
         team.run("bob-new", f"key offline {mounted}/1.key")
-        assert team.run("bob-new", f"policy sign {name} --yes --json").json["adopted"]
+        assert team.run("bob-new", f"policy sign {name}{compared} --yes --json").json["adopted"]
 
     after = policy_of(team)
     assert (after["root"], len(after["policy"]["revoked_keys"])) == (before["root"], 4)
@@ -128,7 +128,7 @@ def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None
     (team.computer("vault") / "policy.toml").write_text("\n".join(edited))
     on_offline_computer(team, f"policy edit policy.toml --revoke-key {stolen} --yes")
     with drive(team, "alice"):
-        assert "The new policy is now active" in team.sign_proposal("alice", f"--key {new['key']}").text
+        assert "The new policy is now active" in team.sign_proposal("alice", f"--key bob/{new['key']}").text
 
     keys = dict(policy_of(team)["keys"])
     assert (keys["bob (offline)"], keys["revoked"]) == (new["key"], f"{stolen} of bob")

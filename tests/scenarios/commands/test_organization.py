@@ -30,9 +30,7 @@ def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: Proce
         team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code_and_cause
         == "key.unlisted"
     )
-    assert (
-        joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text
-    )
+    team.run("alice", f"policy edit --add dave=release --key {joined['reply']} --yes")
     assert team.sign_proposal("bob", "--json").json["adopted"]
     team.release("1.1", approvers="bob dave")
 
@@ -108,8 +106,7 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     joined = team.join("carol-new", line)
     assert "The verification code matches" in joined.text
     assert joined.text.endswith(sign)
-    [new] = re.findall(r"Signing key (\S+)", joined.text)
-    team.run("alice", f"policy sign --since {theft} --key {new} --yes")
+    team.run("alice", f"policy sign --since {theft} --key {joined.reply} --yes")
     signed = team.sign_proposal("bob")
     assert signed.text.endswith("quorumseal request --reapprove")
     give_status(team, signed)

@@ -82,7 +82,7 @@ def test_a_classical_organization_moves_to_hybrid_keys(
         team.run("alice", "policy sign --yes", exit_code=None).code_and_cause
         == "enrollment.unconfirmed fingerprint"
     )
-    team.run("alice", f"policy sign {' '.join('--key ' + keys['agent_key'] for keys in enrolled)} --yes")
+    team.run("alice", f"policy sign {' '.join('--key ' + keys['reply'] for keys in enrolled)} --yes")
     assert "The new policy is now active" in team.sign_proposal("bob").text
     assert "no key is waiting" in team.run("carol", "policy sign --yes").text
 
@@ -138,7 +138,7 @@ def test_a_signer_with_an_ssh_key_loses_the_second_key_and_enrolls_again(team: P
     second.hardlink_to(team.computer("bob") / "new" / second.name)
     assert_bob_cannot_sign()  # The file now has a second key that the policy does not list.
 
-    team.run("alice", f"policy edit --add bob --key {again['key']} --yes")
+    team.run("alice", f"policy edit --add bob --key bob/{again['key']} --yes")
     team.sign_proposal("carol")
     team.run("alice", f"request widget@3.0 {team.build('3.0')} --yes")
     team.run("bob", "approve widget@3.0 --home new --yes")

@@ -141,12 +141,10 @@ def test_new_members_join_with_the_verification_code_and_are_listed_after_a_poli
 
     adding = "policy edit --add ci=builders --machine --yes"
     assert team.run("alice", adding, exit_code=3).code_and_cause == "enrollment.unconfirmed fingerprint"
-    proposed = team.run("alice", f"{adding} --key {keys['key']}").text
-    assert all(
-        text in proposed for text in (keys["key"], keys["agent_key"], "It is waiting for bob or carol")
-    )
+    proposed = team.run("alice", f"{adding} --key {keys['reply']}").text
+    assert "It is waiting for bob or carol" in proposed
     assert "It is waiting for bob or carol" in team.run("alice", "policy sign").text
-    assert team.run("carol", f"policy sign {proposed.split()[-1]} --yes --json").json["adopted"]
+    assert team.sign_proposal("carol", f"--key {keys['reply']} --json").json["adopted"]
     assert team.run("ci", "join --json").json["listed"]
     assert "ci (builders)" in team.run("ida", "policy show").text
 
@@ -173,8 +171,8 @@ def test_an_existing_member_joins_a_new_log_and_keeps_the_pinned_root(team: Proc
 def test_a_new_signer_who_has_not_synced_since_being_added_can_join_a_new_log(team: ProcessOrg) -> None:
     invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     key = team.join("dave", invitation, "--new-key --no-passphrase --json").json["key"]
-    proposed = team.run("alice", f"policy edit --add dave=engineering --key {key} --yes --json")
-    team.run("bob", f"policy sign {proposed.json['proposal']} --yes")
+    proposed = team.run("alice", f"policy edit --add dave=engineering --key dave/{key} --yes --json")
+    team.run("bob", f"policy sign {proposed.json['proposal']} --key dave/{key} --yes")
     team.run("bob", f"fetch --log {team.computer('next')}/log")
     team.stop()
     place = f"--address {team.address} --listen {team.address}"

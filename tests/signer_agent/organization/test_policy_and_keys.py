@@ -69,14 +69,18 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
         team.run("alice", "policy sign --yes", exit_code=3).code_and_cause
         == "enrollment.unconfirmed fingerprint"
     )
-    drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
-    assert (new in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (True, False, True)
+    drafted = team.run("alice", f"policy sign --since {theft} --key carol/{new} --yes").text
+    assert ("Add new keys for carol." in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (
+        True,
+        False,
+        True,
+    )
     pasted = drafted.rpartition("quorumseal ")[2]
     name, option, since = pasted.split()[2:]
     assert (option, datetime.fromisoformat(f"{since}Z")) == ("--since", datetime.fromisoformat(theft))
-    for doubt in "--since 2020-01-01", f"--key {thiefs}":
+    for doubt in "--since 2020-01-01", f"--key carol/{thiefs}":
         assert team.run("bob", f"policy sign {name} {doubt} --yes", exit_code=3).code == "proposal.unsafe"
-    signed = team.run("bob", f"{pasted} --yes --json").json
+    signed = team.run("bob", f"{pasted} --key carol/{new} --yes --json").json
     assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
     assert (team.state("1.0"), team.state("1.1")) == ("approved", "revoked")
     team.release("1.2", approvers="bob carol-new")

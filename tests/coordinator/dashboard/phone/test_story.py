@@ -37,8 +37,8 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     key = phone.tab.evaluate("document.querySelector('.code').innerText")
     phone.tab.evaluate("localStorage.clear()")
     assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
-    added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
-    assert f"passkey for pia, registered at {page}: {key}" in added.text
+    added = team.run("alice", f"policy edit --add pia=security --key pia/{key} --yes")
+    assert f"passkey for pia, registered at {page}." in added.text
     team.sign_proposal("bob")
 
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides whether the new keys in a proposal are known to belong to the people under whose names they appear.
+
+The coordinator can enroll its own keys under any name, and a thief with one administrator's laptop can
+propose them. Every administrator therefore gets a *reply* from the owner of the new keys, with the owner's
+name and the fingerprint of one new key. All keys in an enrollment have signed it, so that fingerprint covers
+the other keys. A reply never confirms the keys of another name, and no screen shows the expected fingerprint,
+because an administrator could copy it from there instead of asking the owner.
+"""
+
+import re
+from collections.abc import Collection, Mapping, Sequence, Set
+from typing import cast
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.signers import Key
+from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_review import ProposalReview
+from quorumseal.policy.report_types import PolicyChange, PolicyError, change, notice, unsafe
+from quorumseal.replay.log_state import LogState
+from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.statements.policy_settings import unblocks_of
+
+
+class Reply(Frozen, kw_only=False):
+    """What the owner of a new key tells the administrators. ``str()`` returns the line to send."""
+
+    name: str
+    fingerprint: str
+    code: str | None = None
+    """The verification code of the owner's log. A phone has none, and none is read aloud."""
+
+    def __str__(self) -> str:
+        return "/".join(filter(None, (self.name, self.fingerprint, self.code)))
+
+
+def find_reply(text: str) -> Reply | None:
+    """Parse ``NAME/FINGERPRINT`` or ``NAME/FINGERPRINT/CODE``, or return None for any other text."""
+    found = re.fullmatch(r"([\w.-]+)/(.+?)(?:/([0-9]+:[0-9\s-]+))?", text.strip(), re.ASCII)
+    if found and re.fullmatch("[0-9]{5}(-[0-9]{5}){9}", digits := read_fingerprint(found[2])):
+        return Reply(found[1], digits, found[3])
+    return None
+
+
+def confirmed_among(name: str, keys: Collection[Key], replies: Collection[Reply]) -> set[Key]:
+    """Return those of a signer's keys whose fingerprints are in a reply with that signer's name."""
+    confirmed = {reply.fingerprint for reply in replies if reply.name == name}
+    return {key for key in keys if fingerprint(key) in confirmed}
+
+
+def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None:
+    """Reject a proposal unless it lists the key of each reply under the name in that reply."""
+    keyring, administrators = keyring_of(proposal.policy), proposal.root.signers if proposal.root else ()
+    for reply in sorted(replies, key=str):
+        in_root = (key for signer in administrators if signer.name == reply.name for key in signer.keys)
+        if not confirmed_among(reply.name, {*keyring.keys_of(reply.name), *in_root}, [reply]):
+            raise unsafe("confirmed_key_missing", name=reply.name)
+
+
+def find_unconfirmed_keys(
+    proposal: Proposal, state: LogState, enrollments: Sequence[Enrollment], replies: Collection[Reply]
+) -> dict[str, set[Key]]:
+    """Return, by name, the new keys for which neither a reply nor a valid key of the same signer vouches.
+
+    A reply counts only for a new key, because the policy shows everyone the fingerprints of the old keys.
+    ``enrollments`` must have verified signatures.
+    """
+    old, new = keyring_of(state.policy), keyring_of(proposal.policy)
+    suspect = {key.id for key in proposal.policy.revoked_keys} | state.blocked - unblocks_of(proposal.policy)
+    unconfirmed = {}
+    for name in sorted(new.signing):
+        valid = {key for key in old.keys_of(name) if key.id not in suspect}
+        added = set(new.keys_of(name)) - set(old.keys_of(name))
+        confirmed = confirmed_among(name, added, replies)
+        missing = added - confirmed
+        for enrollment in (enrollment for enrollment in enrollments if enrollment.name == name):
+            if _is_genuine(enrollment, confirmed, valid, old.agents.get(name)):
+                missing -= {*enrollment.keys}
+        if missing:
+            unconfirmed[name] = missing
+    return unconfirmed
+
+
+def _is_genuine(enrollment: Enrollment, confirmed: Set[Key], valid: Set[Key], agent: Key | None) -> bool:
+    """Return whether an enrollment was signed by a confirmed key, or by a valid signing key of its signer.
+
+    The old agent key is not enough, because it has no passphrase. If the signer has or gains a hybrid key, a
+    classical key alone is not enough for an agent's enrollment either. Otherwise, an attacker who forges
+    classical signatures could enroll hybrid keys of their own.
+    """
+    known = {*enrollment.keys} & confirmed | ({enrollment.voucher, *enrollment.keys} & valid - {agent})
+    has_hybrid_proof = any(key.is_hybrid for key in known | ({*enrollment.keys} & valid))
+    involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *valid))
+    return bool(known) and (has_hybrid_proof or not involves_hybrid or enrollment.agent_key is None)
+
+
+def check_all_confirmed(unconfirmed: Collection[str], replies: Collection[Reply]) -> None:
+    """Raise ``enrollment.unconfirmed`` if ``find_unconfirmed_keys`` has returned any name."""
+    for name in unconfirmed:
+        if any(reply.name == name for reply in replies):
+            raise PolicyError("enrollment.unconfirmed", "reply_insufficient", name=name)
+        raise PolicyError("enrollment.unconfirmed", "enrollment_unconfirmed", name=name)
+
+
+def hide_keys(review: ProposalReview, unconfirmed: Mapping[str, Set[Key]]) -> ProposalReview:
+    """Return a review that neither shows the unconfirmed keys, nor asks the signer to compare them."""
+    hidden = [key for keys in unconfirmed.values() for key in keys]
+    differences: list[PolicyChange] = []
+    for difference in review.differences:
+        if difference.facts.get("key") not in hidden:
+            differences.append(difference)
+        elif (hiding := _without_fingerprint(difference)) not in differences:
+            differences.append(hiding)
+    # Offline keys have no enrollment, so the administrators still compare their fingerprints on the screen.
+    offline = [difference.facts["name"] for difference in differences if difference.kind == "root_key_added"]
+    unknowns = []
+    for unknown in review.unknowns:
+        if unknown.kind != "confirm_new_keys":
+            unknowns.append(unknown)
+        elif names := sorted({*cast("list[str]", unknown.facts["names"])} - (unconfirmed.keys() - offline)):
+            unknowns.append(notice("confirm_new_keys", names=names))
+    return replace(review, differences=tuple(differences), unknowns=tuple(unknowns))
+
+
+def _without_fingerprint(difference: PolicyChange) -> PolicyChange:
+    if difference.kind == "passkey_added":
+        return change("passkey_unconfirmed", difference.about, key=difference.facts["key"], weakens=True)
+    if difference.kind == "everyday_key_in_root":
+        return change("root_key_unconfirmed", "root", name=difference.facts["name"], weakens=True)
+    return change("keys_unconfirmed", difference.about, weakens=True)

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which replies confirm the new keys in a proposal, and what the review shows before they are confirmed."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.messages.policy_changes import change_text
+from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_confirmation import (
+    Reply,
+    check_replies_listed,
+    find_reply,
+    find_unconfirmed_keys,
+    hide_keys,
+)
+from quorumseal.policy.proposal_review import review_change
+from quorumseal.policy.report_types import change, notice
+from tests.harness.documents import names
+from tests.harness.keys import key
+from tests.policy.harness import context_of, draft_edit, enrollment, error_of, org_from_file, replies
+
+DIGITS = "00001-00002-00003-00004-00005-00006-00007-00008-00009-00010"
+EVE, ADD_EVE = enrollment("eve"), {"eve": names("security")}
+FROM_EVE = replies("eve", key("eve/witness"))
+
+
+@pytest.mark.parametrize(
+    ("text", "reply"),
+    [
+        (f" dave/{DIGITS}/812:00289-00001\n", Reply("dave", DIGITS, "812:00289-00001")),
+        (f"dave/{DIGITS.replace('-', ' ')}", Reply("dave", DIGITS)),
+        (DIGITS, None),
+        (f"dave/{DIGITS[:-1]}", None),
+        (f"dave/{DIGITS}/", None),
+        (f"\x1b[2J/{DIGITS}", None),
+    ],
+)
+def test_a_reply_needs_a_name_and_a_whole_fingerprint(text: str, reply: Reply | None) -> None:
+    assert find_reply(text) == reply
+    assert reply is None or find_reply(str(reply)) == reply
+
+
+def test_one_fingerprint_confirms_all_keys_of_its_enrollment() -> None:
+    org = org_from_file()
+    proposal = draft_edit(org, EVE, add=ADD_EVE)
+    assert find_unconfirmed_keys(proposal, org.state, [EVE], ()) == {"eve": {*EVE.keys}}
+    assert find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE) == {}
+    assert find_unconfirmed_keys(proposal, org.state, [], FROM_EVE) == {"eve": {key("eve")}}
+
+
+def test_a_reply_does_not_confirm_a_thiefs_signing_key_next_to_the_real_agent_key() -> None:
+    org = org_from_file()
+    proposal = draft_edit(org, replace(EVE, key=key("eve/false")), add=ADD_EVE)
+    check_replies_listed(proposal, FROM_EVE)
+    assert find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE) == {"eve": {key("eve/false")}}
+
+
+def test_a_reply_does_not_confirm_the_same_keys_under_another_name() -> None:
+    org, renamed = org_from_file(), replace(EVE, name="mallory")
+    proposal = draft_edit(org, renamed, add={"mallory": names("security")})
+    assert "under the name eve" in error_of(lambda: check_replies_listed(proposal, FROM_EVE))
+    assert list(find_unconfirmed_keys(proposal, org.state, [EVE, renamed], FROM_EVE)) == ["mallory"]
+
+
+def test_an_old_agent_key_confirms_no_new_signing_key_because_it_has_no_passphrase() -> None:
+    org, reset = org_from_file(), enrollment("dan/2", agent_key=key("dan/witness"))
+    proposal = draft_edit(org, reset, add={"dan": names("")})
+    assert find_unconfirmed_keys(proposal, org.state, [reset], replies("dan", key("dan/witness")))
+    assert not find_unconfirmed_keys(proposal, org.state, [reset], replies("dan", key("dan/2")))
+
+
+def test_a_blocked_key_does_not_vouch_for_its_successor() -> None:
+    org = org_from_file()
+    rotation = enrollment("dan/2", voucher="dan")
+    proposal = draft_edit(org, rotation)
+    assert not find_unconfirmed_keys(proposal, org.state, [rotation], ())
+    org.block("dan", "alice bob")
+    assert list(find_unconfirmed_keys(proposal, org.state, [rotation], ())) == ["dan"]
+
+
+def test_the_review_hides_the_unconfirmed_fingerprints_and_no_others() -> None:
+    org, phone = org_from_file(), enrollment("pat/phone", agent_key=None)
+    enrolled = [EVE, phone, enrollment("dan/2", voucher="dan")]
+    proposal = draft_edit(org, *enrolled, add={**ADD_EVE, "pat": names("")})
+    review = review_change(proposal, context_of(org), at=org.now)
+    in_root = change("everyday_key_in_root", "root", name="eve", key=key("eve"))
+    review = replace(
+        review,
+        differences=(*review.differences, in_root),
+        unknowns=(*review.unknowns, notice("confirm_log_change")),
+    )
+    shown = hide_keys(review, find_unconfirmed_keys(proposal, org.state, enrolled, ()))
+    text = " ".join([*map(change_text, shown.differences), *notice_texts(shown.unknowns)])
+    assert not [hidden for hidden in (*EVE.keys, *phone.keys) if fingerprint(hidden) in text]
+    assert text.count("Add new keys for eve.") == 1
+    for expected in fingerprint(key("dan/2")), "passkey for pat", "everyday key of eve", "belong to dan. ":
+        assert expected in text
+    assert [
+        unknown.kind
+        for unknown in hide_keys(review, dict.fromkeys(names("dan eve pat"), frozenset())).unknowns
+    ] == ["confirm_log_change"]
