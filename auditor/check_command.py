@@ -92,9 +92,11 @@ def run(options: Options) -> int:
     screen.line()
     if audit.split_views:
         against = "".join(f" --against {shell_quote(path)}" for path in options.against)
-        screen.command("To save the split-view proof:", source.command(f"export split-view-pack{against}"))
+        screen.command(
+            "To save the split-view proof:", source.command(f"audit export split-view-pack{against}")
+        )
     else:
-        screen.command("To list all releases:", source.command("query releases"))
+        screen.command("To list all releases:", source.command("audit query releases"))
     return code
 
 

@@ -191,7 +191,9 @@ def _draw(
     if (start := Path(directory, PAGES, "index.html")).exists():
         screen.command("To read the pack, open this file in a browser:", shell_quote(str(start)))
     own = LogSource(copy=directory, trust=source.trust, home=source.home, period=Period())
-    screen.command("To verify the pack (other people must add their own --trust):", own.command("check"))
+    screen.command(
+        "To verify the pack (other people must add their own --trust):", own.command("audit check")
+    )
 
 
 _WAIT_SECONDS: Final = 30

@@ -70,11 +70,11 @@ class LogSource(Frozen):
     def command(self, arguments: str) -> str:
         """Return a pasteable ``quorumseal audit`` command for the same log and period."""
         times = {"--since": self.period.since, "--until": self.period.until}
-        copy_option = "" if arguments == "check" else "--log"
+        copy_option = "" if arguments == "audit check" else "--log"
         options = {copy_option: self.copy, "--trust": self.trust, "--home": self.home}
         options |= {name: format_timestamp(at) for name, at in times.items() if at}
         given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
-        return " ".join(["quorumseal audit", arguments, *given])
+        return " ".join(["quorumseal", arguments, *given])
 
 
 def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:

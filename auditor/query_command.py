@@ -93,4 +93,4 @@ def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, 
     draw_rows(screen, rows)
     draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
-    screen.command("To check for rule violations and exceptions:", source.command("check"))
+    screen.command("To check for rule violations and exceptions:", source.command("audit check"))

@@ -31,13 +31,13 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
             draw_rows(screen, rows[:MAX_ROWS_PER_QUERY])
             if hidden := rows[MAX_ROWS_PER_QUERY:]:
                 screen.say(hidden[0].severity, f"and {len(hidden):,} more:", indent=GAP)
-                screen.command(GAP, source.command(f"query {name}"))
+                screen.command(GAP, source.command(f"audit query {name}"))
     if summary.changes:
         screen.line()
         screen.line(f"Routine policy changes (not exceptions): {len(summary.changes):,}")
         draw_rows(screen, summary.changes[-MAX_ROWS_PER_QUERY:])
         if len(summary.changes) > MAX_ROWS_PER_QUERY:
-            screen.command(f"{GAP}To see the earlier changes too:", source.command("query policies"))
+            screen.command(f"{GAP}To see the earlier changes too:", source.command("audit query policies"))
 
 
 def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:

@@ -206,7 +206,8 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             commands.append((label, f"quorumseal approve {release}{which}"))
             continue
         for label, subcommand, options in _commands_for(step, record, viewer):
-            commands.append((label, f"quorumseal {subcommand} {release}{which}{options}{viewer.options}"))
+            selector = "" if subcommand == "wait" else which
+            commands.append((label, f"quorumseal {subcommand} {release}{selector}{options}{viewer.options}"))
     if record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
         commands.insert(0, ("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
         if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):

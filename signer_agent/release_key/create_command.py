@@ -172,7 +172,7 @@ def _print_instructions(setup: KeySetupResult, product: str, directory: Path) ->
     _print_lines(screen, for_administrator, setup.policy.splitlines())
     for_consumers = (
         f"Give your users {names} from {shell_quote(str(directory))} once. To verify the signature in "
-        f"{product}@VERSION.signatures, which quorumseal fetch downloads, they run one of these:"
+        f'{product}@VERSION.signatures, which "quorumseal fetch" downloads, they run one of these:'
     )
     _print_lines(screen, for_consumers, setup.consumers.values())
     _print_lines(screen, "To then verify the release files:", [COMPARE_FILES])

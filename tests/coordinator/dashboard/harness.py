@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from html import unescape
-from re import sub
+from re import findall, sub
 from typing import Any, cast
 
 from coordinator.dashboard.app import make_app
@@ -22,6 +22,7 @@ from tests.coordinator.fake_context import FakeContext
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.findings import BUILT, org_with_findings
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
+from tests.harness.suggested_commands import check_suggested_commands
 
 FOUNDED = datetime(2024, 1, 29, 9, tzinfo=UTC)
 SCRIPT = Finding(
@@ -54,6 +55,10 @@ class PageResponse:
     status: int
     headers: http.client.HTTPMessage
     html: str
+
+    def __post_init__(self) -> None:
+        for code in findall("<code>(.*?)</code>", sub("<blockquote.*?</blockquote>", "", self.html)):
+            check_suggested_commands(unescape(sub("<[^>]*>", "", code)))
 
     @property
     def text(self) -> str:

@@ -22,6 +22,7 @@ from quorumseal.channels.notification import Message, Notification, SendError
 from quorumseal.channels.settings import NotificationSettings
 from tests.coordinator.fake_context import FakeContext
 from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.suggested_commands import check_suggested_commands
 
 EVERYBODY = "alice audit bob carol dan rita"
 
@@ -42,6 +43,7 @@ class FakeChannel:
     def send(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002
         if self.is_down or message.to[0] in self.full:
             raise SendError("it refuses", is_down=self.is_down)
+        check_suggested_commands("\n".join([message.command, *message.notification.paragraphs]))
         self.messages.append(message)
 
 
