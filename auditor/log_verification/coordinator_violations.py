@@ -38,7 +38,6 @@ from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.notes import (
     RequestNotes,
     Unreadable,
-    find_superseded,
     request_notes,
     statement_notes,
 )
@@ -83,18 +82,16 @@ class ViolationDetector:
         self, statement: Statement, key: Key, ceremony: CeremonyState, entry: Entry, before: LogState
     ) -> None:
         """Record a violation if the coordinator should have refused this request or decision."""
-        ignored_codes = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
         if any(isinstance(notes, Unreadable) for notes in (ceremony.notes, statement_notes(statement))):
             statement = replace(statement, notes=_plain_notes(statement))
-            ignored_codes.add("request.open_exists")  # The notes may say that it supersedes the open request.
             if earlier := before.open_ceremonies.get(ceremony.request.digest):
                 readable = {ceremony.request.digest: _without_unreadable(earlier)}
                 before = replace(before, open_ceremonies={**before.open_ceremonies, **readable})
         try:
             check_admissible(statement, key, before, self._history, at=entry.at)
         except QuorumsealError as error:
-            if error.code in ignored_codes:
-                return
+            if error.code == "policy.unreadable":
+                return  # A newer coordinator may have been right to admit the statement.
             about = request_text(ceremony.request)
             about = f"for {about}" if isinstance(statement, Request) else f"of {about}"
             what = f"{statement.signer}'s {statement_noun(statement)} {about}"
@@ -104,9 +101,8 @@ class ViolationDetector:
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
         """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
         ceremony, recorded = before.open_ceremonies[entry.ceremony or ""], end_reason_of(entry)
-        depends_on_notes = recorded in (EndReason.EXPIRED, EndReason.SUPERSEDED)
-        if depends_on_notes and isinstance(ceremony.notes, Unreadable):
-            return  # The unreadable notes could set a deadline or name a replacement request.
+        if recorded is EndReason.EXPIRED and isinstance(ceremony.notes, Unreadable):
+            return  # The unreadable notes could set a deadline.
         ceremony = _without_unreadable(ceremony)
         due = find_end_reason(ceremony, before, self._history, at=entry.at)
         about = request_text(ceremony.request)
@@ -219,9 +215,10 @@ class ViolationDetector:
 
 
 def _plain_notes(statement: Statement) -> dict[str, JsonValue] | None:
-    """Return what to use in place of unreadable notes: only a request's vetoes, which every version reads."""
-    if isinstance(statement, Request) and (vetoes := (statement.notes or {}).get("vetoes")):
-        return {**RequestNotes(deadline=statement.expires).to_json(), "vetoes": vetoes}
+    """Return what to use in place of unreadable notes: only the notes that every version reads."""
+    kept = {name: value for name, value in (statement.notes or {}).items() if name in ("vetoes", "escalates")}
+    if isinstance(statement, Request) and kept:
+        return {**RequestNotes(deadline=statement.expires).to_json(), **kept}
     return None
 
 
@@ -253,9 +250,6 @@ def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[Ce
     if entry.type is EntryType.COMMIT:
         affected = affected_by_commit(before.open_ceremonies[name].request, after)
         return [after.open_ceremonies[digest] for digest in affected]
-    if entry.type is EntryType.STATEMENT and entry.previous is None:
-        replaced = after.open_ceremonies.get(find_superseded(after.open_ceremonies[name].request) or "")
-        return [replaced] if replaced else []
-    if entry.type is EntryType.STATEMENT and (ceremony := after.open_ceremonies[name]).vetoed_by:
+    if entry.type is EntryType.STATEMENT and (ceremony := after.open_ceremonies[name]).has_rejection:
         return [after.open_ceremonies[digest] for digest in ended_by_veto(ceremony.request, after)]
     return []

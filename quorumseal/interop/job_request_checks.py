@@ -43,7 +43,7 @@ def check_job(
         UserFacingError: If the token does not cover the request, or the issuer's keys cannot be fetched.
     """
     job, notes = find_job(settings, request.product), require_readable(request_notes(request))
-    exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.supersedes
+    exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.escalates
     if request.signer != job.machine or exceeds_token:
         raise _error("The request contains more than a CI job is allowed to request")
     if TOKEN_FILE not in evidence:

@@ -267,12 +267,14 @@ def _choose_main(
     could hide a revocation by making a new request for the same version.
     """
 
-    def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
+    def rank(request: RequestRecord) -> tuple[int, ...]:
         validity = validities.get(request.digest)
         if validity is None or validity.condition is Validity.UNWITNESSED:
             has_stopped = request.end_reason is EndReason.COMMITTED and request.action is Action.REVOKE
-            return True, not has_stopped, not request.is_open, not request.action.releases
-        return False, list(_STATES).index(validity.condition), False, False
+            # An open emergency stands for both requests. Once it has ended, its regular request says why.
+            is_second = request.action is Action.RELEASE if request.is_open else request.escalates is not None
+            return True, not has_stopped, not request.is_open, not request.action.releases, is_second
+        return False, list(_STATES).index(validity.condition)
 
     return min(reversed(requests), key=rank)
 

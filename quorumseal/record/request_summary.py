@@ -15,9 +15,11 @@ from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.escalation import escalates
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.deadlines import commit_cutoff, commits_at
+from quorumseal.rules.delivery import predict_emergency
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
 from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.notes import find_ticket
@@ -81,6 +83,10 @@ class RequestRecord(Frozen):
     digest: str
     action: Action
     ratifies: bool
+    escalates: str | None
+    """For a break-glass request, the digest of the regular request with which it forms one release."""
+    will_publish: Hidden[bool]
+    """Whether this is an open emergency that a publisher will deliver without further action."""
     requester: str
     machine_signer: str | None
     """The machine signer that made the request on behalf of the requester, if there was one."""
@@ -176,7 +182,6 @@ def record_requests(
             decision.decision for decision in ceremony_state.decisions
         )
     findings = {subject: merge_findings(group, attached) for subject, group in decisions_by_subject.items()}
-    follows_break_glass = False
     for ceremony_state in ceremonies:
         request, ceremony = ceremony_state.request, ceremony_state.ceremony
         # If the coordinator is down, a request can have ended without a log entry that says so, and the
@@ -188,10 +193,15 @@ def record_requests(
             tally, invited = tally_of(ceremony, void), invited_approvers(ceremony_state, state)
         else:
             tally, invited = count(ceremony, ceremony.policy, void), {}
+        is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
-            ratifies=follows_break_glass and request.action is Action.RELEASE,
+            ratifies=_ratifies(ceremony_state, ceremonies),
+            escalates=next(
+                (own.request.digest for own in ceremonies if escalates(request, own.request)), None
+            ),
+            will_publish=is_open_emergency and None in predict_emergency(request, state).values(),
             requester=request.on_behalf_of or request.signer,
             machine_signer=request.signer if request.on_behalf_of else None,
             reason=attached.reason(request),
@@ -216,8 +226,18 @@ def record_requests(
             roles=_record_roles(ceremony_state, tally, invited, attached, void),
             findings=findings[_subject_of(ceremony_state)],
         )
-        if ceremony_state.is_committed and request.action.releases:
-            follows_break_glass = request.action is Action.BREAK_GLASS
+
+
+def _ratifies(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:
+    """Return whether a regular request was open while the version's newest approval was an emergency's."""
+    releases = (other for other in ceremonies if other.is_committed and other.request.action.releases)
+    commits = sorted((other.chain[-1].position, other.request.action) for other in releases)
+    earlier = [
+        action
+        for position, action in commits
+        if not ceremony.ending or position < ceremony.chain[-1].position
+    ]
+    return ceremony.request.action is Action.RELEASE and earlier[-1:] == [Action.BREAK_GLASS]
 
 
 def _subject_of(ceremony: CeremonyState) -> object:
@@ -250,7 +270,7 @@ def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason
             decision.decision for decision in ceremony.decisions if isinstance(decision.decision, Rejection)
         )
         return tuple(sorted(ceremony.vetoed_by or {rejection.signer for rejection in rejections}))
-    return tally.canceled_by if end_reason is EndReason.CANCELED else ()
+    return tuple(sorted({*tally.canceled_by, *tally.vetoed_by})) if end_reason is EndReason.CANCELED else ()
 
 
 def _record_roles(

@@ -173,6 +173,17 @@ def release_name(request: Request) -> str:
     return f"{request.product}@{request.version}"
 
 
+def requester_keys(ceremony: Ceremony) -> set[str]:
+    """Return the IDs of the keys whose theft discredits a request.
+
+    A thief who has a person's laptop can also push a tag as that person. The request of a machine signer
+    therefore depends on the keys of the person for whom it acts, apart from that person's passkeys.
+    """
+    signers = (signer for signer in ceremony.policy.signers if signer.name == ceremony.request.on_behalf_of)
+    keys = (key for signer in signers for key in signer.keys if not key.is_passkey)
+    return {ceremony.request_key.id, *(key.id for key in keys)}
+
+
 def load_ceremony(history: LogHistory, request: str, *, before: int | None = None) -> CeremonyState:
     """Rebuild a ceremony from the store, given the digest of its request.
 

@@ -35,8 +35,15 @@ from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Digest, Hash
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import CeremonyState, Interruption, LoggedDeclaration, load_ceremony
+from quorumseal.replay.ceremony_state import (
+    CeremonyState,
+    Interruption,
+    LoggedDeclaration,
+    load_ceremony,
+    release_name,
+)
 from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus, open_cosignature
+from quorumseal.replay.escalation import is_called_off
 from quorumseal.replay.extensions_and_reports import check_declaration
 from quorumseal.replay.key_blocks import BlockVote, active_votes, add_block, listed_keys
 from quorumseal.replay.log_store import LogHistory, LogStore, StoredEntry
@@ -105,6 +112,11 @@ class LogState(Frozen):
     @property
     def checkpoint(self) -> Checkpoint:
         return self.witness_state.checkpoint
+
+    @property
+    def distrusted(self) -> frozenset[str]:
+        """The IDs of the keys that are blocked or revoked."""
+        return self.blocked | {key.id for key in self.policy.revoked_keys}
 
     @property
     def first(self) -> int:
@@ -223,7 +235,8 @@ def append_entry(state: LogState, entry: Entry, store: LogStore, *, at: datetime
 def stage_entry(state: LogState, entry: Entry, history: LogHistory, *, at: datetime) -> StagedEntry:
     """Check an entry against specification rules W1 to W5, and compute the next state without storing it.
 
-    A commit entry is also refused if its request does not list the vetoes of its version (see ``vetoes``).
+    A commit entry is also refused if its request does not list the vetoes of its version (see ``vetoes``),
+    or is an emergency that was called off (see ``escalation``).
     A note entry has no effect until the result is also passed to ``apply_note``.
     """
     source = outcome_source_of(state, history) if entry.type is EntryType.POLICY else None
@@ -370,6 +383,8 @@ def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory
         labels.append(index_keys.failures(ceremony.request_key.id))
     else:
         check_vetoes(request, history)
+        is_off = is_called_off(request, history, state.distrusted)
+        require(not is_off, "break_glass.called_off", release=release_name(request))
         tracker = tracker.with_commit(logged.position, ceremony, entry.at)
         state = replace(state, outcome_bytes=state.outcome_bytes + request_bytes(request))
         if request.action is Action.REVOKE:

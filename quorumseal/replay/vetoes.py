@@ -51,11 +51,15 @@ def vetoes_of(history: LogHistory, action: Action, product: str, version: str) -
     return frozenset(digest_of(read_body(stored.entry, Envelope).payload) for stored in found)
 
 
+def lists_vetoes(request: Request, history: LogHistory) -> bool:
+    """Return whether a request lists exactly the vetoes that apply to it in this log."""
+    vetoes = vetoes_of(history, request.action, request.product, request.version)
+    return (request.notes or {}).get("vetoes", []) == sorted(vetoes)
+
+
 def check_vetoes(request: Request, history: LogHistory) -> None:
     """Raise ``request.vetoes`` unless a request lists exactly the vetoes that apply to it in this log."""
-    vetoes = vetoes_of(history, request.action, request.product, request.version)
-    listed = (request.notes or {}).get("vetoes", [])
-    require(listed == sorted(vetoes), "request.vetoes", release=f"{request.product}@{request.version}")
+    require(lists_vetoes(request, history), "request.vetoes", release=f"{request.product}@{request.version}")
 
 
 def _stopped_by(action: Action) -> set[Action]:

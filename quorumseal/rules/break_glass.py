@@ -4,18 +4,21 @@
 The policy has a separate ``break-glass`` rule, with its own quorum, veto roles, and duration. A smaller
 quorum is easier to abuse, so each stage of an emergency has a limit:
 
-1. *Request.* ``check_available`` refuses the request if the product has used up its quota for the quarter,
-   or if the report on an earlier emergency is overdue. ``version_conflicts`` refuses it if the version was
-   already released, so nobody can prolong an emergency approval by repeating it.
+1. *Request.* An emergency normally escalates the open regular request for the same files (``check_link``, and
+   ``quorumseal.replay.escalation``). ``check_available`` refuses the request if the product has used up its
+   quota for the quarter, or if the report on an earlier emergency is overdue. ``version_conflicts`` refuses
+   it if the version was already released, so nobody can prolong an emergency approval by repeating it.
 2. *Approval.* The kernel counts the quorum (``quorumseal.kernel.tally``), and always requires at least two
    signers. ``check_approving_key`` refuses passkeys, because a phone does not check the files.
+   ``check_approver`` applies the exclusions of the regular request.
 3. *Veto window.* When the quorum is complete, the coordinator waits until ``find_end_of_veto_window`` before
-   it commits the release. One rejection by someone with a veto role ends the request.
+   it commits the release. One rejection by someone with a veto role ends the request. A publisher does not
+   trust the coordinator's clock, and also waits until ``find_signed_end_of_veto_window``.
 4. *Use.* The release gets an ordinary bundle, which a verifier accepts only if its user has allowed
    break-glass releases, and only until it expires. ``has_expired`` predicts that result, for screens and
    for the publisher. A release key never signs a break-glass release.
-5. *Ratification.* To keep the release valid, the regular quorum approves a regular request for the same
-   version and files. That is an ordinary request, and ``find_ratification_time`` finds it for the audit.
+5. *Ratification.* To keep the release valid, the regular quorum approves the regular request, or any
+   other one for the same version and files. ``find_ratification_time`` finds that approval for the audit.
 6. *Report.* Someone must sign an incident report (``reports_due``).
    ``quorumseal.replay.extensions_and_reports`` checks who may do so. The audit lists every break-glass
    release as an exception, even if it was ratified and reported.
@@ -28,21 +31,26 @@ those three limits, and the audit then reports a rule violation.
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.errors import require
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import (
     CeremonyState,
     ceremonies_of,
     find_ceremonies,
+    release_name,
 )
+from quorumseal.replay.escalation import barred_approvers, find_regular, has_link, is_called_off
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.pending_approvers import who_could_veto
 from quorumseal.statements.notes import Report, Unreadable, require_readable
+from quorumseal.statements.policy_settings import require_settings
 
 QUARTER: Final = timedelta(days=91)
 
@@ -62,6 +70,25 @@ def check_quota(product: str, state: LogState, history: LogHistory, *, at: datet
     require(len(recent) < limit, "break_glass.quota", product=product, limit=limit)
 
 
+def check_link(request: Request, history: LogHistory) -> None:
+    """Refuse a request with the note ``escalates``, unless it escalates an open regular request."""
+    regular = find_regular(request, history)
+    is_valid = regular is not None and regular.ending is None
+    require(
+        is_valid or not has_link(request), "request.mismatch", cause="link", release=release_name(request)
+    )
+
+
+def check_approver(name: str, ceremony: CeremonyState, state: LogState, history: LogHistory) -> None:
+    """Refuse an approval if its emergency is called off, or if the regular request bars its signer."""
+    release, regular = ceremony.release, find_regular(ceremony.request, history)
+    is_off = is_called_off(ceremony.request, history, state.distrusted)
+    require(not is_off, "break_glass.called_off", release=release)
+    if regular and name in barred_approvers(ceremony, regular):
+        require(name in regular.request.requesters, "decision.final", release=release)
+        raise QuorumsealError("decision.not_allowed", cause="requester", signer=name, release=release)
+
+
 def check_approving_key(ceremony: Ceremony, key: Key) -> None:
     """Refuse to approve a break-glass release with a passkey (specification rule C6)."""
     require(not key.is_passkey or ceremony.request.action is not Action.BREAK_GLASS, "statement.passkey")
@@ -79,6 +106,22 @@ def find_end_of_veto_window(
     if who_could_veto(ceremony_state.ceremony, state.blocked):
         return quorum_time + state.settings.veto_window
     return quorum_time
+
+
+def find_signed_end_of_veto_window(ceremony: Ceremony, state: LogState) -> datetime | None:
+    """Return when an approved emergency's veto window ends, according to its approvals' signed dates.
+
+    A coordinator cannot alter those dates, so the result is not too early as long as one approver is honest.
+    There is no window for a regular release, or if everyone who could veto has taken part.
+    """
+    if ceremony.request.action is not Action.BREAK_GLASS or not who_could_veto(ceremony, state.blocked):
+        return None
+    decisions = ceremony.decisions
+    prefixes = (replace(ceremony, decisions=decisions[:size]) for size in range(len(decisions)))
+    approved = (prefix for prefix in prefixes if count(prefix, ceremony.policy, state.blocked).is_approved)
+    quorum = (signed.decision for signed in next(approved, ceremony).decisions)
+    last = max(decision.signed_at for decision in quorum if isinstance(decision, Approval))
+    return last + require_settings(ceremony.policy).veto_window
 
 
 def has_expired(ceremony: Ceremony, policy: Policy, *, at: datetime) -> bool:

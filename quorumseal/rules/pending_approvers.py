@@ -18,6 +18,7 @@ from quorumseal.kernel.signers import Key, Signer
 from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.kernel.tally import MAX_SEATS_IN_SMALL_QUORUM, MIN_NON_PASSKEY_APPROVERS, Tally, count
 from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.escalation import barred_approvers, escalates, has_link
 from quorumseal.replay.log_state import LogState
 from quorumseal.statements.notes import Unreadable
 
@@ -64,6 +65,10 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
 def _invited_in_order(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     seats = tally_of(ceremony_state.ceremony, state.blocked).seats
     awaited = {role_tally.role: () if ceremony_state.ending else role_tally.awaited for role_tally in seats}
+    for regular in state.open_ceremonies.values() if has_link(ceremony_state.request) else ():
+        if escalates(ceremony_state.request, regular.request):
+            barred = barred_approvers(ceremony_state, regular)
+            awaited = {role: tuple(sorted({*names} - barred)) for role, names in awaited.items()}
     if ceremony_state.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
         # The approval order only delays invitations, so it is safe to invite everybody at once.
         return awaited

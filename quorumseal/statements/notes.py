@@ -69,7 +69,8 @@ class RequestNotes(JsonObject):
     """
 
     deadline: datetime
-    supersedes: Digest | None = None
+    escalates: Digest | None = None
+    """The regular request that a break-glass request escalates. See ``quorumseal.replay.escalation``."""
     reason: Digest | None = None
     download: Address | None = None
     """The URL of the directory from which approvers can download the artifacts."""
@@ -217,12 +218,6 @@ def statement_notes(statement: Statement) -> JsonObject | Unreadable:
             return decision_notes(statement)
         case _:
             return read_notes(statement, JsonObject, if_absent=JsonObject())
-
-
-def find_superseded(request: Request) -> str | None:
-    """Return the digest of the request that this request replaces. Unreadable notes replace nothing."""
-    notes = request_notes(request)
-    return None if isinstance(notes, Unreadable) else notes.supersedes
 
 
 def find_ticket(request: Request) -> str | None:

@@ -96,7 +96,6 @@ def request_release(
             ticket=options.ticket or _find_approved_ticket(context, release),
             evidence=gather_evidence(options.evidence),
             download=download,
-            supersede=options.supersede,
             waivers=frozenset(options.waive),
             lift=lift,
             on_behalf_of=person,

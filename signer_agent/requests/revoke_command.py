@@ -50,7 +50,6 @@ def request_stop(options: Options, action: Action) -> int:
             deadline=options.deadline,
             reason=options.reason,
             ticket=options.ticket,
-            supersede=options.supersede,
         )
         return submit_request(context, params, LocalArtifacts(), options, directory)
 

@@ -64,14 +64,12 @@ class NewRequestOptions(AgentOptions, ConsentOptions):
 
     deadline: Duration | None
     ticket: str | None
-    supersede: bool
     no_approve: bool
 
 
 def add_request_options(parser: ArgumentParser, *, reason_help: str, requires_reason: bool) -> None:
     """Add the options that every command that creates a request accepts."""
     add_ticket_option(parser)
-    parser.add_argument("--supersede", action="store_true", help="replace your open request with this one")
     add_signing_options(parser, reason_help=reason_help, requires_reason=requires_reason)
 
 
@@ -232,8 +230,6 @@ def _facts(
         yield "Ticket", notes.ticket
     if request.on_behalf_of is not None:
         yield "On behalf of", request.on_behalf_of
-    if notes.supersedes is not None:
-        yield "Supersedes", "Your open request, whose approvals will not carry over"
     settings = require_readable(state.settings) if request.action is Action.BREAK_GLASS else None
     window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-") if settings else ""
     veto = f", followed by a {window} veto window" if window and rule.veto else ""

@@ -31,7 +31,7 @@ from quorumseal.record.finding_types import (
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import Unreadable, find_superseded
+from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.untrusted_text import visible
@@ -165,10 +165,9 @@ def _find_other_requests(request: Request, context: RequestContext) -> Iterator[
         yield from _find_earlier_rejections(request, ceremony, AttachmentSet(context.attachments))
 
     differing = [ceremony for ceremony in others if set(ceremony.request.artifacts) != set(request.artifacts)]
-    replaced = find_superseded(request)
     if any(ceremony.is_committed for ceremony in differing):
         yield warning("other-release", "This version was already released with different files")
-    elif any(ceremony.ending is None and ceremony.request.digest != replaced for ceremony in differing):
+    elif any(ceremony.ending is None for ceremony in differing):
         yield warning("other-request", "Another open request for this version has different files")
     elif differing:
         message = "An earlier request for this version had different files"

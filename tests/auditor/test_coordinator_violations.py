@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
@@ -87,11 +88,12 @@ def ignore_deadline(org: InMemoryOrg) -> None:
     org.force("status", {"head": org.state.witness_state.head})
 
 
-def ignore_successor(org: InMemoryOrg) -> None:
-    first = org.submit_request()
-    force_request(
-        org, org.draft(notes=RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json())
-    )
+def ignore_called_off_emergency(org: InMemoryOrg) -> None:
+    regular = org.submit_request()
+    notes = RequestNotes(deadline=org.now + DAY, escalates=regular.digest)
+    org.submit_request("bob", "break-glass", notes=notes.to_json())
+    org.force("statement", rejection("rita", regular, org.now, ROLES).to_json(), regular)
+    org.force("abort", {"ending": "cancelled"}, regular)
 
 
 def ignore_rival(org: InMemoryOrg) -> None:
@@ -147,7 +149,7 @@ ATTACKS = [
     ),
     (ignore_veto, "left-open", "left widget@1.0 open, although the request was rejected"),
     (ignore_deadline, "left-open", "although the request was expired"),
-    (ignore_successor, "left-open", "although the request was superseded"),
+    (ignore_called_off_emergency, "left-open", "although the request was canceled"),
     (ignore_rival, "left-open", "although the request was superseded"),
     (park_veto, "parked", "carol's rejection for widget@1.0 as a note"),
     (note_extension("rita", by="log"), "forged", "in rita's name"),
@@ -215,11 +217,10 @@ def act_at_random(org: InMemoryOrg, random: Random) -> None:
     )
     match random.randrange(20):
         case 0 | 1 | 2 | 3:
-            notes = RequestNotes(
-                deadline=org.now + DAY,
-                supersedes=asked.digest if asked and random.random() < 0.3 else None,
-            )
+            notes = RequestNotes(deadline=org.now + DAY)
             action = random.choice(["release", "release", "break-glass", "hold", "revoke"])
+            if asked and action == "break-glass":
+                notes, version = replace(notes, escalates=asked.digest), asked.version
             org.submit_request(who, action, version, notes=notes.to_json())
         case 4 if asked:
             org.reject(asked, who)
@@ -311,11 +312,8 @@ def ignore_veto_of_unreadable_request(org: InMemoryOrg) -> None:
     org.force("statement", rejection("carol", request, org.now, ROLES).to_json(), request)
 
 
-def replace_and_expire_as_a_newer_coordinator_may(org: InMemoryOrg) -> None:
-    first = org.force_request(notes=UNKNOWN)
-    second = org.force_request(notes=UNKNOWN | {"supersedes": first.digest})
-    org.force("abort", {"ending": "superseded"}, first)
-    org.force("abort", {"ending": "expired"}, second)
+def expire_as_a_newer_coordinator_may(org: InMemoryOrg) -> None:
+    org.force("abort", {"ending": "expired"}, org.force_request(notes=UNKNOWN))
 
 
 @pytest.mark.parametrize(
@@ -326,7 +324,7 @@ def replace_and_expire_as_a_newer_coordinator_may(org: InMemoryOrg) -> None:
         (count_blocked_key_for_unreadable_request, ["admitted", "committed"]),
         (admit_unreadable_approval_after_rejection, ["admitted"]),
         (ignore_veto_of_unreadable_request, ["left-open"]),
-        (replace_and_expire_as_a_newer_coordinator_may, []),
+        (expire_as_a_newer_coordinator_may, []),
     ],
 )
 def test_unreadable_notes_do_not_hide_violations_of_rules_that_do_not_depend_on_them(

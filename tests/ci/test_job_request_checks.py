@@ -391,13 +391,13 @@ def test_the_files_of_a_job_request_are_not_reused_after_a_key_of_the_pusher_is_
     assert "a key of bob, who requested them, was blocked or removed" in refused.text
 
 
-def test_a_job_request_that_claims_to_supersede_a_persons_request_is_refused(
+def test_a_job_request_that_claims_to_escalate_a_persons_request_is_refused(
     people: CliOrg, issuer: FakeOidcIssuer
 ) -> None:
     other = people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
-    forged = log_job_request(people, issuer, notes={"supersedes": other.digest})
+    forged = log_job_request(people, issuer, notes={"escalates": other.digest})
     line = f"approve widget@1.0 --request {forged.digest[:16]} --yes"
-    assert people.refused("alice", line, exit_code=3).code == "job.token"
+    assert people.refused("alice", line, exit_code=3).code == "break_glass.called_off"
 
 
 def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(

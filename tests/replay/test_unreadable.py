@@ -131,7 +131,7 @@ def test_a_break_glass_request_is_not_committed_after_the_default_veto_window(or
 def test_a_request_with_unreadable_notes_is_neither_approved_nor_committed_and_stops_no_other() -> None:
     org = InMemoryOrg()
     first = org.submit_request("bob")
-    notes = RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json() | {"future_field": 1}
+    notes = RequestNotes(deadline=org.now + DAY).to_json() | {"future_field": 1}
     request = org.force_request("bob", notes=notes)
     assert attempt(org, org.approve, request) == "statement.unreadable"
     assert org.ceremony_state_of(request).deadline == request.expires

@@ -7,7 +7,6 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Statement
-from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules import admission
 from quorumseal.rules.admission import check_admissible
 from quorumseal.statements.notes import Evidence, RequestNotes
@@ -121,22 +120,12 @@ def test_an_expired_policy_refuses_releases_but_allows_revocations() -> None:
     assert org.ceremony_state_of(org.release(action="revoke")).is_witnessed
 
 
-def test_a_requester_can_supersede_only_their_own_open_request_for_the_same_version() -> None:
+def test_a_requester_has_one_open_request_for_a_version_but_cannot_keep_others_from_requesting_it() -> None:
     org = InMemoryOrg()
     first = org.submit_request()
     assert asks(org, expires=START + 5 * DAY) == "request.open_exists"
-    assert asks(org, "bob", **notes(supersedes=first.digest)) == "request.mismatch supersedes"
-    assert asks(org, version="2.0", **notes(supersedes=first.digest)) == "request.mismatch supersedes"
-    assert (
-        asks(org, "ci", on_behalf_of="rita", **notes(supersedes=first.digest))
-        == "request.mismatch supersedes"
-    )
-    assert (asks(org, "bob", artifacts=(subject(content=b"evil"),)), org.ceremony_state_of(first).ending) == (
-        OK,
-        None,
-    )
-    assert asks(org, **notes(supersedes=first.digest)) == OK
-    assert org.ceremony_state_of(first).ending is EndReason.SUPERSEDED
+    assert asks(org, "bob", artifacts=(subject(content=b"evil"),)) == OK
+    assert org.ceremony_state_of(first).ending is None
 
 
 def test_the_limit_on_open_requests_applies_to_each_key_separately(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ties a break-glass request to the regular request for the same files, so that people see one release.
+
+The signed format needs two ceremonies: the *emergency*, which a small quorum approves for a short time, and
+the *regular request*, whose approval ratifies it. The emergency names the regular request in its note
+``escalates``. A link by files alone would let anyone end an emergency by canceling a decoy.
+
+Whoever stops the regular request must also stop the emergency, even if the coordinator is malicious. Every
+reader of the log therefore refuses the commit entry of an emergency that is *called off*, and a publisher
+skips one that was committed earlier. Only signed statements call an emergency off. If the regular request
+merely expires, or a policy change interrupts it, the emergency goes on.
+
+The note is read even if the other notes are unreadable, so that all versions accept the same logs.
+"""
+
+from collections.abc import Set
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.kernel.tally import count
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, requester_keys
+from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.vetoes import lists_vetoes
+
+
+def has_link(request: Request) -> bool:
+    """Return whether a request has the note ``escalates``, whether or not the link is valid."""
+    return "escalates" in (request.notes or {})
+
+
+def can_escalate(emergency: Request, regular: Request) -> bool:
+    """Return whether an emergency asks for the same release as a regular request, and adds no waiver."""
+
+    def subject_of(request: Request) -> object:
+        return request.policy, request.product, request.version, frozenset(request.artifacts)
+
+    has_actions = (emergency.action, regular.action) == (Action.BREAK_GLASS, Action.RELEASE)
+    return (
+        has_actions and subject_of(emergency) == subject_of(regular) and emergency.waivers <= regular.waivers
+    )
+
+
+def escalates(emergency: Request, regular: Request) -> bool:
+    """Return whether an emergency has a valid link to a regular request."""
+    return (emergency.notes or {}).get("escalates") == regular.digest and can_escalate(emergency, regular)
+
+
+def find_regular(request: Request, history: LogHistory) -> CeremonyState | None:
+    """Return the regular request that a request escalates, or None if the request has no valid link."""
+    ceremonies = ceremonies_of(history, request.product, request.version) if has_link(request) else ()
+    return next((ceremony for ceremony in ceremonies if escalates(request, ceremony.request)), None)
+
+
+def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -> bool:
+    """Return whether a request is an emergency that must not take effect, or has an invalid link.
+
+    Args:
+        request: Any request.
+        history: The entries of the log.
+        distrusted: The IDs of the keys that are blocked or revoked.
+    """
+    if request.action is Action.BREAK_GLASS and not lists_vetoes(request, history):
+        return True
+    regular = find_regular(request, history)
+    if regular is None:
+        return has_link(request)
+    # After a policy change, the same requester continues the regular request under another digest.
+    continuations = (
+        ceremony
+        for ceremony in ceremonies_of(history, request.product, request.version)
+        if ceremony.chain[0].position >= regular.chain[0].position
+        and ceremony.request.action is Action.RELEASE
+        and ceremony.request.requesters == regular.request.requesters
+        and {*ceremony.request.artifacts} == {*request.artifacts}
+    )
+    tallies = (count(ceremony.ceremony, ceremony.policy) for ceremony in continuations)
+    is_stopped = any(tally.canceled_by or tally.vetoed_by for tally in tallies)
+    return is_stopped or bool(requester_keys(regular.ceremony) & distrusted)
+
+
+def barred_approvers(emergency: CeremonyState, regular: CeremonyState) -> set[str]:
+    """Return the people whom the regular request keeps from approving its emergency.
+
+    Otherwise, an escalation would turn the author of the files into an approver, or undo a rejection.
+    """
+    decisions = (signed.decision for signed in regular.decisions)
+    rejecters = {decision.signer for decision in decisions if isinstance(decision, Rejection)}
+    rule = emergency.ceremony.rule
+    return rejecters if rule and rule.requester_counts else rejecters | regular.request.requesters
