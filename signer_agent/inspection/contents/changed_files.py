@@ -26,6 +26,8 @@ MAX_DIFF_WEIGHT: Final = 24 << 20
 """The budget of a diff, in the unit of ``ContainedFile.weight``. It holds about 350,000 typical lines."""
 _NO_ROOM: Final = "may not fit in the diff"
 _GENERATED: Final = re.compile(r"(?:\.dist-info/[^/]*|\.egg-info/[^/]*|PKG-INFO|DEBIAN/md5sums|\.map)\Z")
+_METADATA: Final = re.compile(r"(?:\.dist-info/(?:METADATA|WHEEL|entry_points\.txt)|PKG-INFO)\Z")
+"""The generated files that installers obey. They are read last, but get their room in the diff first."""
 
 
 class FileChange(Frozen):
@@ -71,7 +73,7 @@ class ReleaseComparer:
         self._room, self._reserved = MAX_DIFF_WEIGHT, set[tuple[str, ...]]()
 
     def compare(self, old: Inventory | None, new: Inventory) -> tuple[list[Finding], list[FileChange]]:
-        """Return an artifact's findings, and its changed files in the order in which to read them."""
+        """Return an artifact's findings, and its changed files in the order in which they get room."""
         if old and old.format is new.format is ArchiveFormat.FILE:  # The caller has already paired these.
             old = replace(old, files=dict(zip(new.files, old.files.values(), strict=False)))
         findings = compare_inventories(old, new, self._versions, until=self.until, source=self.source)
@@ -98,7 +100,7 @@ class ReleaseComparer:
                 obstacle, name = change.contents.obstacle, change.name
                 was = change.old or (old.files.get(self._versions.previous_name(name)) if old else None)
                 if obstacle is None:  # Large releases often have more documents and tests than surely fit.
-                    is_new = is_code(name) and not is_test(name)
+                    is_new = (is_code(name) and not is_test(name)) or bool(_METADATA.search(name))
                 else:  # A first release has nothing to compare with, so only its code deserves a warning.
                     is_new = is_code(name) if self._is_first else not (was and was.obstacle)
                 (newly if is_new else others).append(f"{name} ({obstacle or _NO_ROOM})")
@@ -116,7 +118,10 @@ def _list_changes(old: Inventory | None, new: Inventory) -> list[FileChange]:
         for name, was, now in pairs
         if not (was and now and was.is_installed_like(now))
     )
-    return sorted(changes, key=lambda change: (reading_order(change.name), change.name))
+    return sorted(
+        changes,
+        key=lambda change: (not _METADATA.search(change.name), reading_order(change.name), change.name),
+    )
 
 
 def reading_order(name: str) -> tuple[bool, bool]:

@@ -13,8 +13,15 @@ from quorumseal.frozen import plain
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
-from signer_agent.inspection.diff.model import CAVEAT, ChangedFile, DiffLine, ReleaseDiff, line_text
+from quorumseal.terminal.untrusted_text import visible
+from signer_agent.inspection.diff.model import (
+    CAVEAT,
+    ChangedFile,
+    DiffLine,
+    ReleaseDiff,
+    line_text,
+    quote_labeled_name,
+)
 from signer_agent.inspection.diff_display import DiffFormat
 
 _GUTTER, _CONTINUATION = " │ ", " ┆ "
@@ -45,7 +52,7 @@ def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
 
 
 def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
-    name = ": ".join(map(quote_untrusted_name, file.name.split(": ", 1)))
+    name = quote_labeled_name(file.name)
     room = style.width - len(GAP) - columns(name) - len(file.summary)
     screen.say(file.severity, name + " " * max(room, len(GAP)) + file.summary)
 

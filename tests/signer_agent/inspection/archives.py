@@ -62,7 +62,9 @@ def zipped(files: Mapping[str, bytes | str] | Sequence[tuple[str, bytes | str]],
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, **options) as archive:
         for name, data in files.items() if isinstance(files, Mapping) else files:
-            archive.writestr(zipfile.ZipInfo(name), data, zipfile.ZIP_DEFLATED)
+            member = zipfile.ZipInfo(name)
+            member.external_attr = (0o755 if name.endswith("/") else 0o644) << 16
+            archive.writestr(member, data, zipfile.ZIP_DEFLATED)
     return packed.getvalue()
 
 

@@ -20,7 +20,7 @@ from signer_agent.inspection.contents import changed_files
 from signer_agent.inspection.contents.source_files import read_source_files
 from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.line_comparison import compare_texts
-from signer_agent.inspection.diff.model import ChangedFile
+from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
 from signer_agent.inspection.diff.packages import read_files
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff.worker import read_release
@@ -259,25 +259,76 @@ def test_the_budget_is_charged_for_changed_lines_and_not_for_whole_files(
     assert [(file.count("+"), file.unread) for file in change.files] == [(1, None)] * 10
 
 
-def test_a_change_that_a_wheel_and_a_source_distribution_share_is_shown_once_and_before_metadata(
-    tmp_path: Path,
-) -> None:
+def python_diff(directory: Path, in_source: dict[str, str], in_wheel: dict[str, str]) -> ReleaseDiff:
+    """Return the diff of a release with a source distribution and a wheel, whose ``widget/a.py`` was "a"."""
     old, new = (
         [
-            local(tmp_path, f"widget-{version}{suffix}", build(version, {"widget/a.py": f"a = {version}\n"}))
-            for suffix, build in ((".tar.gz", source_distribution), (".whl", wheel))
+            local(directory, f"widget-{version}.tar.gz", source_distribution(version, files[0])),
+            local(directory, f"widget-{version}.whl", wheel(version, files[1])),
         ]
-        for version in ("1.0", "1.1")
+        for version, files in (("1.0", [{"widget/a.py": "a\n"}] * 2), ("1.1", [in_source, in_wheel]))
     )
     inputs = sample(*new, baseline=Baseline(version="1.0", requested_at=START, artifacts=tuple(old)))
-    files = read_release(inputs, None, until=time.monotonic() + 300).files
-    assert [(file.name, file.count("+"), file.same_as) for file in files] == [
-        ("widget-1.1.tar.gz: widget/a.py", 1, None),
-        ("widget-1.1.tar.gz: pyproject.toml", 1, None),
-        ("widget-1.1.whl: widget/a.py", 0, "widget-1.1.tar.gz: widget/a.py"),
-        ("widget-1.1.tar.gz: PKG-INFO", 1, None),
-        ("widget-1.1.whl: widget.dist-info/METADATA", 0, "widget-1.1.tar.gz: PKG-INFO"),
+    return read_release(inputs, None, until=time.monotonic() + 300)
+
+
+def test_identical_changes_are_merged_and_code_comes_before_tests_and_metadata(tmp_path: Path) -> None:
+    code = {"widget/a.py": "b\n"}
+    change = python_diff(tmp_path, {**code, "tests/test_a.py": "test\n"}, code)
+    assert [(file.name, *file.other_names) for file in change.files if not file.warnings] == [
+        ("widget-1.1.tar.gz: widget/a.py", "widget-1.1.whl: widget/a.py"),
+        ("widget-1.1.tar.gz: pyproject.toml",),
+        ("widget-1.1.tar.gz: tests/test_a.py",),
+        ("widget-1.1.tar.gz: PKG-INFO", "widget-1.1.whl: widget.dist-info/METADATA"),
     ]
+    for text in draw_terminal_diff(change, OutputStyle()), draw_page(change):
+        assert "The identical change is also in widget-1.1.whl: widget/a.py" in text
+
+
+@pytest.mark.parametrize("in_source", ["a\n", "b\n"], ids=["unchanged", "changed harmlessly"])
+def test_a_change_to_only_the_wheels_copy_of_a_file_is_shown_by_itself(
+    tmp_path: Path, in_source: str
+) -> None:
+    change = python_diff(tmp_path, {"widget/a.py": in_source}, {"widget/a.py": "steal()\n"})
+    (file,) = (file for file in change.files if file.name == "widget-1.1.whl: widget/a.py")
+    assert (file.other_names, [line.text for line in file.lines]) == ((), ["a\n", "steal()\n"])
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        pytest.param(entry("w/b", b"1\n"), entry("w/b", b"2\n", mode=0o755), id="new mode"),
+        pytest.param(entry("w/b", b"1\n", mode=0o755), entry("w/b", b"2\n"), id="old mode"),
+        pytest.param(entry("w/b", b"0\n"), entry("w/b", b"2\n"), id="old bytes"),
+        pytest.param(b"", entry("w/b", b"2\n"), id="new file"),
+    ],
+)
+def test_changes_that_differ_in_their_old_bytes_or_modes_are_not_merged(
+    tmp_path: Path, old: bytes, new: bytes
+) -> None:
+    change = change_of(tmp_path, tar(entry("w/a", b"1\n"), old), tar(entry("w/a", b"2\n"), new), ".tar")
+    assert {file.name for file in change.files if not file.other_names} >= {"a", "b"}
+
+
+def test_padding_does_not_push_metadata_out_of_the_diff(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 5_000)
+    padding = {f"widget/{number}.txt": f"{number}\n" for number in range(300)}
+    change = change_of(tmp_path, wheel("1.0", {}), wheel("1.1", padding), ".whl")
+    assert any(file.unread for file in change.files)
+    (metadata,) = (file for file in change.files if file.name.endswith("METADATA"))
+    assert (metadata.unread, metadata.count("+")) == (None, 1)
+
+
+def test_metadata_that_the_padding_of_another_artifact_pushes_out_is_a_warning(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(changed_files, "MAX_DIFF_WEIGHT", 5_000)
+    padding = {f"widget/{number}.txt": f"{number}\n" for number in range(300)}
+    change = python_diff(tmp_path, padding, {"widget-1.1.dist-info/entry_points.txt": "[a]\nb = c\n"})
+    (finding,) = (finding for finding in change.warnings if finding.code == "cannot-show")
+    assert "entry_points.txt (may not fit in the diff)" in " ".join(finding.details)
 
 
 def test_text_with_one_nul_byte_is_shown_whatever_the_file_is_called(tmp_path: Path) -> None:
