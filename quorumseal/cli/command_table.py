@@ -146,11 +146,11 @@ GROUPS: Final = {
 """The summary of each command group. A group is the first word of commands that have two words."""
 
 HELP_SECTIONS: Final = {
+    "Everyday commands": ("request", "list", "approve", "reject", "show", "fetch", "verify"),
     "Get started": ("try", "join"),
-    "Request releases": ("request", "wait", "fetch", "remind", "extend", "cancel"),
-    "Review and approve": ("list", "show", "review", "approve", "reject", "compare", "publish", "submit"),
+    "Manage requests": ("review", "compare", "wait", "remind", "extend", "cancel", "publish", "submit"),
     "Handle emergencies": ("break-glass", "report", "hold", "revoke"),
-    "Verify and audit": ("verify", "trust", "monitor", "audit"),
+    "Monitor and audit": ("trust", "monitor", "audit"),
     "Administer": ("policy", "key", "agent", "coordinator", "doctor"),
 }
 """The commands and groups under each heading of ``--help``. All others appear last, under "Integrate"."""

@@ -20,7 +20,7 @@ KEY_KIND_LIMITS: Final = (
     " in a KMS or a token. A touch does not show that anyone read the request."
 )
 _DESCRIPTIONS: Final = {
-    "software-key": "software key, no touch needed",
+    "software-key": "software key",
     "security-key": "security key, touched",
     "passkey": "passkey, unlocked",
 }
@@ -42,8 +42,8 @@ class KeyKind(Frozen):
 
     @property
     def text(self) -> str:
-        """A phrase such as ``hybrid security key, touched``."""
-        return ("hybrid " if self.is_hybrid else "") + _DESCRIPTIONS[self.type]
+        """A phrase such as ``post-quantum security key, touched``."""
+        return ("post-quantum " if self.is_hybrid else "") + _DESCRIPTIONS[self.type]
 
 
 def group_by_key_kind(signers: Iterable[tuple[str, KeyKind]]) -> list[tuple[str, str]]:

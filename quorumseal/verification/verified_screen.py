@@ -88,7 +88,7 @@ def draw_details(screen: Screen, verified: VerificationResult) -> None:
             ("policy", ceremony.policy.digest),
             ("newest policy", release.newest_policy.digest),
             ("request", request.digest),
-            ("commit", release.commit.entry.digest),
+            ("log entry", release.commit.entry.digest),
             ("witnessed", f"{time_text(release.witnessed_at)}, in {ceremony.policy.log.origin}"),
             ("post-quantum", "yes" if verified.post_quantum else "no, the proof depends on classical keys"),
         ]

@@ -116,7 +116,8 @@ def _request_reapproval(options: Options) -> int:
 
 
 def _add_as_job_options(parser: ArgumentParser) -> None:
-    about = "in CI, send the request to ADDRESS with the job's OIDC token"
+    about = "in CI, send the request to ADDRESS with the job's OIDC token. A job can add only --evidence, "
+    about += "--ticket, --download, or --no-upload, so it always gets the policy's deadline"
     parser.add_argument("--as-job", metavar="ADDRESS", help=about)
     about = "with --as-job, only print the audience that the job's token needs"
     parser.add_argument("--print-audience", action="store_true", help=about)

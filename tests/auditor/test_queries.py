@@ -312,9 +312,9 @@ def test_the_kind_of_key_behind_each_approval_is_named() -> None:
     ]
     assert ask(org, "releases")[0]["key_kinds"] == [
         "bob: passkey, unlocked",
-        "carol: software key, no touch needed",
+        "carol: software key",
     ]
-    assert ask(org, "revocations")[0]["key_kinds"] == ["alice, carol: software key, no touch needed"]
+    assert ask(org, "revocations")[0]["key_kinds"] == ["alice, carol: software key"]
     assert "passkey, unlocked" in run(f"audit query approvals --log {export_for_audit(org)}").text
 
 

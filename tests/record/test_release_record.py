@@ -352,7 +352,7 @@ def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> No
 
 @pytest.mark.parametrize(
     ("labels", "kind"),
-    [("bob/phone", "passkey, unlocked"), ("bob/phone bob", "software key, no touch needed")],
+    [("bob/phone", "passkey, unlocked"), ("bob/phone bob", "software key")],
 )
 def test_a_record_names_the_key_type_of_the_approval_that_counts_toward_the_quorum(
     labels: str, kind: str
@@ -368,8 +368,8 @@ def test_a_record_names_the_key_type_of_the_approval_that_counts_toward_the_quor
 def test_signers_are_grouped_by_their_kind_of_key() -> None:
     labels = ("bob/stick", "alice/p256-stick", "carol/hybrid/stick", "dan/hybrid")
     assert group_by_key_kind((owner(label), KeyKind.of(key(label))) for label in labels) == [
-        ("hybrid security key, touched", "carol"),
-        ("hybrid software key, no touch needed", "dan"),
+        ("post-quantum security key, touched", "carol"),
+        ("post-quantum software key", "dan"),
         ("security key, touched", "alice, bob"),
     ]
 

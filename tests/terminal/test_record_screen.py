@@ -149,7 +149,7 @@ def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> No
           ✓ security     you
 
         Approvals were signed with
-          software key, no touch needed  alice, carol
+          software key  alice, carol
 
         To download the bundle:  quorumseal fetch widget@1.0
         """)

@@ -160,8 +160,8 @@ def test_the_kind_of_key_behind_each_approval_is_named(hybrid: ConsumerDir) -> N
     )
     hybrid.put("status.json", acme.status())
     assert (
-        "hybrid security key, touched alice hybrid software key, no touch needed bob, carol, dan "
-        "software key, no touch needed frank ? Each kind of key is what the policy lists"
+        "post-quantum security key, touched alice post-quantum software key bob, carol, dan "
+        "software key frank ? Each kind of key is what the policy lists"
     ) in hybrid.verify(f"{ARTIFACT} --explain").text
     first, *_, last = hybrid.verify(f"{ARTIFACT} --json").json["approval_keys"]
     assert first == {

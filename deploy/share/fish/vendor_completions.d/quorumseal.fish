@@ -99,7 +99,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using request' -l waive -x -d 'requ
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l lift -d 'lift the revocations and holds that apply to this release'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l for -x -d 'as a machine signer, act for NAME'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l reapprove -d 'repeat all interrupted requests and invalidated releases'
-complete -c quorumseal -n '_shtab_quorumseal_using request' -l as-job -x -d 'in CI, send the request to ADDRESS with the job'"'"'s OIDC token'
+complete -c quorumseal -n '_shtab_quorumseal_using request' -l as-job -x -d 'in CI, send the request to ADDRESS with the job'"'"'s OIDC token. A job can add only --evidence, --ticket, --download, or --no-upload, so it always gets the policy'"'"'s deadline'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l print-audience -d 'with --as-job, only print the audience that the job'"'"'s token needs'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l ticket -x -d 'a change ticket'"'"'s ID or URL'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l supersede -d 'replace your open request with this one'
