@@ -2,7 +2,7 @@
 """Derives from the log which files the coordinator must keep. All other files can be deleted."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from datetime import datetime, timedelta
 from itertools import takewhile
 from typing import Final
@@ -15,8 +15,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import approved_request, load_ceremony
 from quorumseal.replay.log_state import LogState
-from quorumseal.replay.log_store import LogHistory, find_backward
+from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.rules.approval_renewal import find_interrupted
+from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import PolicySettings, settings_of
 
@@ -57,6 +58,26 @@ def find_shipped_lists(storage: Storage, state: LogState) -> set[bytes]:
         newer = load_head(transaction) if transaction.size > state.size else None
         proposed = [stored.proposal.policy for stored in load_membership(transaction).proposals.values()]
     return shipped_hashes([(newer.state if newer else state).policy, *proposed])
+
+
+class ExpiredFiles:
+    """Finds the stored files of requests that expired recently, without rereading the log."""
+
+    def __init__(self) -> None:
+        self._position = 0
+        self._aborts: dict[tuple[str, bytes], StoredEntry] = {}
+
+    def find(self, state: LogState, history: LogHistory, stored: Container[bytes]) -> list[tuple[str, bytes]]:
+        """Return the requester and the hash of each file that can still be kept, newest first."""
+        oldest = state.witness_state.at - KEEP_EXPIRED_FILES
+        aborts = find_backward(history, index_keys.EXPIRIES, after=self._position - 1)
+        for abort in reversed([*takewhile(lambda found: found.entry.at > oldest, aborts)]):
+            request = load_ceremony(history, abort.entry.ceremony or "").request
+            files = ((request.signer, digest) for digest in hashes_of(request) if digest in stored)
+            self._aborts |= dict.fromkeys(files, abort)
+        self._position = state.size
+        self._aborts = {file: abort for file, abort in self._aborts.items() if abort.entry.at > oldest}
+        return sorted(self._aborts, key=lambda file: -self._aborts[file].position)
 
 
 class ApprovedFiles:

@@ -8,6 +8,9 @@ The main threat is a full disk, which would stop vetoes and revocations. Three r
   by canceling requests.
 * No chunk is accepted if the rest of its file would leave too little free space.
 
+The files of an expired request are kept for a week, but never cause an upload to be refused. They are deleted
+as soon as the disk is short, and at the next sweep if the requester's other files need the quota.
+
 A partial upload is the file ``partial/UPLOADER/REQUEST.HASH``, which no other uploader can corrupt. It moves
 to the store only after its hash has been verified.
 
@@ -28,6 +31,7 @@ from typing import Final
 
 from coordinator.artifacts.retention import (
     ApprovedFiles,
+    ExpiredFiles,
     find_shipped_lists,
     find_unapproved,
     hashes_of,
@@ -83,12 +87,15 @@ class ArtifactService:
         self._writer, self._settings, self._store = writer, settings, settings.open_store()
         self._partials = settings.directory / "partial"
         self._approved_files = ApprovedFiles(timedelta(days=settings.keep_days))
+        self._expired_files = ExpiredFiles()
         self._lock = threading.Lock()
-        """Protects the results of the last sweep, which are the next four attributes."""
+        """Protects the results of the last sweep, which are the next five attributes."""
         self._swept: object = None
         self._sizes: dict[bytes, int] = {}
         self._approved: set[bytes] = set()
         self._unapproved: dict[str, list[bytes]] = {}
+        self._expendable: list[bytes] = []
+        """The files that only expired requests list, newest first."""
         self._uploader_locks = defaultdict[str, threading.Lock](threading.Lock)
         self._last_chunk_at: dict[str, datetime] = {}
         self.sweeper, self.prober = Worker("artifact cleanup", self.sweep), Worker("bucket probe", self.probe)
@@ -172,10 +179,12 @@ class ArtifactService:
                 return 0
             for directory in (self._settings.directory, self._partials, partial.parent):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            rest, free = chunk.size - received, shutil.disk_usage(partial.parent).free
+            rest = chunk.size - received
             if ceremony is not None:
                 self._check_quotas(ceremony, digest, partial, chunk.size, rest)
-            require(free - rest >= self._settings.min_free_mib * MIB, "storage.no_room", cause="disk")
+            with self._lock:
+                self._delete_expendable(rest)
+            require(self._has_room(rest), "storage.no_room", cause="disk")
             with partial.open("ab") as file:
                 received += file.write(chunk.data if offset == received else b"")
             if received == chunk.size:
@@ -204,17 +213,19 @@ class ArtifactService:
             version = (*state.open_ceremonies, state.witness_state.head, state.policy.digest, f"{now:%F %R}")
             if version == self._swept:
                 return _SWEEP_SECONDS
+            sizes = self._store.list()
             # The log's time is used, so that a wrong system clock cannot delete approved files.
             with self._writer.storage.reading(state.size) as history:
                 self._approved = self._approved_files.find(state, history, at=state.witness_state.at)
                 self._unapproved = find_unapproved(state, history, at=state.witness_state.at)
-            sizes = self._store.list()
+                expired = self._expired_files.find(state, history, sizes)
             lists = find_shipped_lists(self._writer.storage, state)
             needed = self._approved.union(
                 (digest for digest in lists if sizes.get(digest, 0) <= MAX_SHIPPED_BYTES),
                 *(self._within_quota(files, sizes) for files in self._unapproved.values()),
             )
-            for digest in sizes.keys() - needed if may_delete else ():
+            spared = self._spare_expired(expired, sizes) - needed
+            for digest in sizes.keys() - needed - spared if may_delete else ():
                 self._store.delete(digest)
                 del sizes[digest]
             names, oldest = {f".{digest.hex()}" for digest in needed}, (now - MAX_PARTIAL_AGE).timestamp()
@@ -225,7 +236,28 @@ class ArtifactService:
             for request in self._last_chunk_at.keys() - state.open_ceremonies.keys():
                 del self._last_chunk_at[request]
             self._sizes, self._swept = sizes, version if may_delete else None
+            self._expendable = [digest for _, digest in expired if digest in spared and may_delete]
+            self._delete_expendable(0)
         return _SWEEP_SECONDS
+
+    def _spare_expired(self, expired: Iterable[tuple[str, bytes]], sizes: dict[bytes, int]) -> set[bytes]:
+        """Return the expired files that fit in what their requesters' other files leave of the quota."""
+        by_requester: dict[str, list[bytes]] = {}
+        for requester, digest in expired:
+            by_requester.setdefault(requester, [*self._unapproved.get(requester, ())]).append(digest)
+        return {digest for files in by_requester.values() for digest in self._within_quota(files, sizes)}
+
+    def _delete_expendable(self, size: int) -> None:
+        """Delete the oldest files of expired requests until the disk has room for ``size`` more bytes.
+
+        The caller must hold the lock. Files in a bucket are kept, because they do not use the disk.
+        """
+        while not self._settings.bucket and self._expendable and not self._has_room(size):
+            self._store.delete(digest := self._expendable.pop())
+            self._sizes.pop(digest, None)
+
+    def _has_room(self, size: int) -> bool:
+        return shutil.disk_usage(self._settings.directory).free - size >= self._settings.min_free_mib * MIB
 
     def _within_quota(self, digests: Iterable[bytes], sizes: dict[bytes, int]) -> Iterator[bytes]:
         """Yield as many of a requester's unapproved files as fit in the quota, starting with the oldest.

@@ -27,7 +27,7 @@ from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey
 from quorumseal.statements.notes import Reminder
 from quorumseal.statements.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import count_text, names_text
-from quorumseal.terminal.summary_line import Viewer, missing_text, request_line
+from quorumseal.terminal.summary_line import Viewer, commands_after_expiry, missing_text, request_line
 from quorumseal.terminal.times import time_text
 
 _REQUESTER_INVITATION_DELAY: Final = timedelta(minutes=1)
@@ -161,6 +161,9 @@ class RequestEvents:
     def _ended_notice(self, at: datetime) -> Notification:
         request = self._request
         _, line = request_line(self._record, request, Viewer())
+        is_main = request.digest == self._record.main_request
+        reader = Viewer(name=request.requester if request.action is Action.RELEASE else None)
+        advice = dict(commands_after_expiry(self._record, reader) if is_main else ())
         return Notification(
             kind="ended",
             about=request.digest,
@@ -169,8 +172,8 @@ class RequestEvents:
             if request.action is Action.BREAK_GLASS
             else frozenset({request.requester}),
             subject=line.removesuffix(".").partition(" because ")[0],
-            paragraphs=(f"{line} It was requested by {self._requester()}.",),
-            command=f"quorumseal show {self._ceremony.release}",
+            paragraphs=(f"{line} It was requested by {self._requester()}.", *advice),
+            command=next(iter(advice.values()), f"quorumseal show {self._ceremony.release}"),
         )
 
     def _phone_pages(self, names: Iterable[str]) -> dict[str, str]:

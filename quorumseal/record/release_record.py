@@ -6,9 +6,10 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.frozen import Frozen, replace
+from quorumseal.frozen import Frozen, Hidden, replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
+from quorumseal.record.expired_request import ExpiredRequest, find_expired_request
 from quorumseal.record.finding_types import DISCARDED
 from quorumseal.record.request_summary import NamedDigest, SharedFinding, record_requests
 from quorumseal.record.request_summary import RequestRecord as RequestRecord
@@ -122,6 +123,7 @@ class ReleaseRecord(Frozen):
     next_steps: tuple[NextStep, ...]
     deliveries: tuple[DeliveryRecord, ...]
     """The state of the main request's files at each target that has a publisher under the active policy."""
+    expired_request: Hidden[ExpiredRequest | None]
 
     @property
     def is_stopped(self) -> bool:
@@ -221,6 +223,7 @@ def make_record(
             *_steps_after_policy_change(requests, ceremonies, state, history, at),
         ),
         deliveries=deliveries,
+        expired_request=find_expired_request(main, ceremonies, state, at=at),
     )
 
 

@@ -37,8 +37,10 @@ from quorumseal.proofs.strict_json.objects import Digest, Hash
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import (
     CeremonyState,
+    EndReason,
     Interruption,
     LoggedDeclaration,
+    end_reason_of,
     load_ceremony,
     release_name,
 )
@@ -381,6 +383,8 @@ def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory
     product, labels = request.product, [index_keys.ceremony(request.digest)]
     if entry.type is EntryType.ABORT:
         labels.append(index_keys.failures(ceremony.request_key.id))
+        if end_reason_of(entry) is EndReason.EXPIRED:
+            labels.append(index_keys.EXPIRIES)
     else:
         check_vetoes(request, history)
         is_off = is_called_off(request, history, state.distrusted)

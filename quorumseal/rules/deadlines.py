@@ -24,7 +24,8 @@ Because that time is derived from the log, a restart or a failover cannot lose i
 functions to detect a coordinator that ignored a deadline.
 """
 
-from datetime import datetime
+from datetime import datetime, timedelta
+from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.frozen import replace
@@ -42,6 +43,9 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.receipts import check_deliverable_by
 from quorumseal.rules.break_glass import find_end_of_veto_window
 from quorumseal.statements.notes import Unreadable
+
+KEEP_EXPIRED_FILES: Final = timedelta(days=7)
+"""How long the coordinator keeps the files of an expired request, so that a new request can reuse them."""
 
 
 def check_request_in_time(ceremony: Ceremony, deadline: datetime, state: LogState, *, at: datetime) -> None:

@@ -217,7 +217,28 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             commands.append((label, f"quorumseal publish {release}{viewer.options}"))
     if record.is_stopped:
         commands.insert(0, status_command(viewer))
-    return commands
+    return [*commands, *commands_after_expiry(record, viewer)]
+
+
+def commands_after_expiry(record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str]]:
+    """Yield the label and the command that lead to a new request, if the release's request has expired."""
+    if (expired := record.expired_request) is None:
+        return
+    release = f"{record.product}@{record.version}"
+    if expired.by_machine:
+        label = "To request it again, rerun the CI job. Then, to see the new request:"
+        yield label, f"quorumseal show {release}{viewer.options}"
+    elif expired.files_kept_until is None:
+        yield "To request it again with your own files:", f"quorumseal request {release} FILE{viewer.options}"
+    else:
+        kept = f"The coordinator keeps any uploaded files until {time_text(expired.files_kept_until)}."
+        if viewer.name == expired.requester:
+            yield f"{kept} To request them again:", f"quorumseal request {release}{viewer.options}"
+        else:
+            yield (
+                f"{kept} To request them again, ask {expired.requester} to run:",
+                f"quorumseal request {release}",
+            )
 
 
 def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str]]:

@@ -30,6 +30,12 @@ def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
     A file inside a given directory is named by its path relative to that directory. A file that is given
     directly is named by its base name. The ``.DS_Store`` files that macOS creates in directories are skipped.
     """
+    for path in paths:
+        # Skipping only .git would upload everything else in the checkout, including any untracked secrets.
+        if os.path.lexists(os.path.join(path, ".git")):
+            reason = f"The directory {shell_quote(os.path.abspath(path))} is a Git checkout"
+            next_step = "Specify only the files that you built, or their directory, such as dist."
+            raise UserFacingError("usage.file", reason, next_step)
     named: dict[str, UnhashedFile] = {}
     for file in find_files(paths, ignored_name=".DS_Store"):
         name = file.name_in_directory or os.path.basename(file.path)

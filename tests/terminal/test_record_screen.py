@@ -257,6 +257,22 @@ def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> No
     assert suggested("rita", "2.0") == ["fetch --home h", "report --reason TEXT --home h", "request --home h"]
 
 
+def test_an_expired_request_says_how_to_request_the_release_again() -> None:
+    org = org_with_findings()
+    org.submit_request()
+    org.submit_request("ci", version="2.0", on_behalf_of="rita")
+    org.wait(3 * DAY)
+    kept = "The coordinator keeps any uploaded files until 14 Jan 2027, 09:02 UTC. To request them again"
+    again, rita = "quorumseal request widget@1.0", Viewer(name="rita")
+    assert next_commands(org.record(), rita) == [(f"{kept}:", again)]
+    assert next_commands(org.record(), CAROL) == [(f"{kept}, ask rita to run:", again)]
+    assert "rerun the CI job" in next_commands(org.record("2.0"), rita)[0][0]
+    org.wait(7 * DAY)
+    assert next_commands(org.record(), rita) == [
+        ("To request it again with your own files:", f"{again} FILE")
+    ]
+
+
 def test_the_list_shows_a_row_for_each_release_and_its_other_open_requests() -> None:
     org = org_with_findings()
     org.release()

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from datetime import timedelta
 from hashlib import sha256
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -21,13 +22,15 @@ from coordinator.storage.restore_detection import forget_location
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES
-from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.ceremony_state import EndReason, load_ceremony
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, upload_artifact
 from quorumseal.rpc.transport import ArtifactChunk
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from tests.coordinator.artifacts.harness import LARGE, cancel, download, request_files, upload
 from tests.harness.agents import code_of
+from tests.harness.documents import approval
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
+from tests.harness.in_memory_org import ROLES
 from tests.harness.keys import key, secret
 
 pytestmark = pytest.mark.slow
@@ -260,6 +263,43 @@ def test_a_file_is_deleted_only_when_no_request_needs_it(org: GrpcOrg) -> None:
     cancel(org, second)
     org.artifacts.sweep()
     assert bytes_on_disk(org) == 0
+
+
+def expire(org: GrpcOrg, monkeypatch: pytest.MonkeyPatch, *files: bytes) -> None:
+    """Request and upload each file in turn, and have the coordinator log that its request has expired."""
+    for number, file in enumerate(files):
+        asked = request_files(org, file, version=f"0.{number}")
+        assert upload(org, asked, file) is None
+        with monkeypatch.context() as patch:
+            patch.setattr("quorumseal.rules.termination.find_timed_end", lambda *_, **__: EndReason.EXPIRED)
+            org.link("alice").submit(approval("alice", asked, now(), ROLES), ())
+        assert not org.state.open_ceremonies
+    org.artifacts.sweep()
+
+
+def test_expired_files_survive_a_restart_but_give_way_when_their_requester_needs_the_quota(
+    org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expire(org, monkeypatch, FIRST, SECOND)
+    restart(org)
+    org.artifacts.sweep()
+    assert bytes_on_disk(org) == 8 * MIB
+    assert upload(org, request_files(org, THIRD), THIRD) is None
+    restart(org)
+    org.artifacts.sweep()
+    assert [download(org, file) for file in (FIRST, SECOND, THIRD)] == ["storage.missing", None, None]
+
+
+def test_expired_files_give_way_when_the_disk_is_short_unless_a_new_request_reuses_them(
+    org: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expire(org, monkeypatch, FIRST, SECOND)
+    request_files(org, FIRST, version="0.0")
+    capacity = org.artifacts._settings.min_free_mib * MIB + 9 * MIB
+    with monkeypatch.context() as patch:
+        patch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=capacity - bytes_on_disk(org)))
+        assert upload(org, request_files(org, THIRD, by="dan"), THIRD, by="dan") is None
+    assert [download(org, file) for file in (FIRST, SECOND, THIRD)] == [None, "storage.missing", None]
 
 
 def test_files_survive_a_policy_change(org: GrpcOrg) -> None:

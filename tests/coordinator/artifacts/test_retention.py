@@ -6,7 +6,7 @@ from hashlib import sha256
 
 import pytest
 
-from coordinator.artifacts.retention import ApprovedFiles, find_unapproved
+from coordinator.artifacts.retention import ApprovedFiles, ExpiredFiles, find_unapproved
 from quorumseal.replay import index_keys
 from quorumseal.replay.log_store import StoredEntry
 from tests.harness.documents import DAY, GOOD, subject
@@ -49,6 +49,20 @@ def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_timeou
     org.change()
     assert find_unapproved(org.state, org.store, at=org.now) == {"rita": [sha256(GOOD).digest()]}
     assert find_unapproved(org.state, org.store, at=deadline) == {}
+
+
+def test_the_stored_files_of_expired_requests_are_kept_for_seven_days_newest_first() -> None:
+    org, files = InMemoryOrg(), ExpiredFiles()
+    first, second, _ = stored = [sha256(version).digest() for version in (b"1", b"2", b"3")]
+    org.cancel(org.submit_request(version="3"), "rita")
+    for name, version in ("rita", "1"), ("bob", "2"), ("bob", "never-uploaded"):
+        org.submit_request(name, version=version)
+        org.wait(3 * DAY)
+    assert files.find(org.state, org.store, stored) == [("bob", second), ("rita", first)]
+    org.wait(DAY)
+    org.submit_request()
+    for finder in files, ExpiredFiles():
+        assert finder.find(org.state, org.store, stored) == [("bob", second)]
 
 
 def test_startup_reads_no_commit_entries_from_long_before_the_retention_period(

@@ -186,6 +186,9 @@ def test_reminders_before_a_timeout_go_to_needed_approvers_during_business_hours
     }
     assert notifier.dispatch(6 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
     assert notifier.dispatch(DAY) == {"widget 1.0 expired": "rita"}
+    expired = notifier.message("rita").notification
+    assert expired.command == "quorumseal request widget@1.0"
+    assert expired.paragraphs[1].startswith("The coordinator keeps any uploaded files until ")
 
 
 def test_a_manual_reminder_or_a_timeout_extension_notifies_the_pending_approvers() -> None:

@@ -112,6 +112,11 @@ def test_an_invalid_request_is_refused_before_the_confirmation_prompt(
     assert people.refused(who, line, exit_code=ends).code_and_cause == code
 
 
+def test_a_git_checkout_is_refused_as_a_directory_of_release_files(people: CliOrg) -> None:
+    people.build(b"Fix it", ".git/COMMIT_EDITMSG")
+    assert "is a Git checkout" in people.refused("rita", "request widget@1.0 .", exit_code=2).text
+
+
 def test_a_machine_signer_requests_a_directory_by_relative_paths_on_behalf_of_a_person(
     people: CliOrg,
 ) -> None:

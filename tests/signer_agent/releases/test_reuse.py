@@ -25,6 +25,7 @@ def refusal(people: CliOrg, who: str = "rita", line: str = AGAIN) -> str:
 
 def test_a_reused_request_has_the_same_files_but_no_approvals_and_uploads_nothing(people: CliOrg) -> None:
     expire(people, people.org.approve(people.org.submit_request("rita"), "alice"))
+    assert people.run("rita", "show widget@1.0", exit_code=None).text.endswith(f"quorumseal {AGAIN}")
     people.run("rita", f"{AGAIN} --yes")
     new = people.ceremony_states()[-1]
     assert (new.ending, new.request.artifacts, new.decisions) == (None, (subject(),), ())
