@@ -9,7 +9,8 @@ A verification starts in ``trust_context``, which loads the consumer's trust fil
 files (signed lists of approved and revoked releases). ``verify`` then hashes the files, and ``hashed_files``
 asks ``bundle_discovery`` which bundles to try and passes each bundle to the kernel. ``verified_screen``
 presents the ``result``, and ``error_messages`` turns the kernel's error codes into sentences.
-``verify_manifest``, ``images``, and ``platform_signed`` each implement one option of the command.
+``root_changes`` decides whether to warn about a retired root of trust. ``bundle_download``, ``images``,
+``platform_signed``, and ``verify_manifest`` each implement one option of the command.
 
 The modules whose names end in ``_command`` define the command-line interface.
 """

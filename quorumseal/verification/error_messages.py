@@ -80,9 +80,6 @@ EXPLANATIONS: Final = (
     ("clock.behind", "a file from {organization} is dated {dated}, which is in the future",
      "Check your clock, or the value of --at. The time used was {now}."),
 
-    ("bundle.missing", "no bundle for it was found in the same directory",
-     ("Download the bundle (PRODUCT@VERSION.quorumseal.json) from {organization} into that directory. If the "
-      "bundle is elsewhere, or inside a directory that you are verifying, specify it with --bundle.")),
     ("usage.bundles", "The directory has too many bundles to search", "Specify the bundle with --bundle."),
     ("artifact.other",
      ("{path} does not match the file that {organization} approved for {release}. "

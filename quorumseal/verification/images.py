@@ -26,6 +26,7 @@ from quorumseal.verification.bundle_discovery import check_bundle_name
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.hashed_files import describe_expected_release
 from quorumseal.verification.result import VerificationResult, VerifyOptions
+from quorumseal.verification.root_changes import has_dangerous_root
 from quorumseal.verification.trust_context import TrustContext
 
 BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
@@ -97,6 +98,7 @@ def _verify_with_bundle(
             release=replace(release, artifacts=(artifact,)),
             trust_context=context,
             revocations_known_until=context.revocations_until(at),
+            has_dangerous_root=has_dangerous_root(release, data, context),
         )
         require(options.allow_demo or not verified.is_demo, "release.demo")
     return verified

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The options and the result of a verification."""
 
+from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
@@ -32,6 +33,10 @@ class VerifyOptions(Frozen):
     require_timestamp: str | None = None
     """The path of the root certificate of the timestamp authority whose timestamp is required."""
     platform_signed: bool = False
+    fetch: bool = False
+    """Whether to download the bundle of ``product`` and ``version``, which must both be set."""
+    typed: tuple[str, ...] = ()
+    """The arguments of the command, if an error may suggest repeating it with ``--fetch``."""
 
     def __post_init__(self) -> None:
         if "" in (self.product, self.version):
@@ -50,6 +55,8 @@ class VerificationResult(Frozen):
     """The trust file and the status that the verification used."""
     revocations_known_until: datetime | None
     """The time up to which witnesses confirm that the release was not revoked, or None if that is unknown."""
+    has_dangerous_root: bool
+    """Whether the former keys of a root of trust that the consumer still accepts could forge a release."""
     timestamped_at: datetime | None = None
     """The time by which the release was approved, according to a timestamp authority, if one was required."""
     copied_by: str | None = None
@@ -100,5 +107,55 @@ class VerificationResult(Frozen):
     def warnings(self) -> tuple[str, ...]:
         """Sentences that the consumer should read even though verification succeeded."""
         demo = ("This is a demo release. One person holds all the keys.",) if self.is_demo else ()
-        is_retired = self.release.newest_policy.root != self.trust_context.trust.root
-        return (*demo, *([_RETIRED_ROOT] if is_retired else []), *self.trust_context.warnings)
+        return (*demo, *([_RETIRED_ROOT] if self.has_dangerous_root else []), *self.trust_context.warnings)
+
+    @property
+    def approvals(self) -> dict[str, tuple[str, ...]]:
+        """The people who approved for each role."""
+        return {role_tally.role: role_tally.signers for role_tally in self.release.tally.seats}
+
+    def files_json(self) -> list[dict[str, str]]:
+        """Return the local path, the approved name, and the hash of each verified file."""
+        pairs = zip(self.files, self.release.artifacts, strict=True)
+        return [
+            {"path": file.path, "artifact": subject.name, "sha256": file.sha256.hex()}
+            for file, subject in pairs
+        ]
+
+
+class Verified(Frozen):
+    """The result of ``quorumseal.verify()``. docs/reference/python.md describes its attributes."""
+
+    product: str
+    version: str
+    approvals: Mapping[str, tuple[str, ...]]
+    approved_at: datetime
+    files: tuple[Mapping[str, str], ...]
+    bundle: str
+    provisional_until: datetime | None
+    revocations_known_until: datetime | None
+    timestamped_at: datetime | None
+    platform_signed: tuple[str, ...]
+    post_quantum: bool
+    warnings: tuple[str, ...]
+
+    @classmethod
+    def of(cls, result: VerificationResult) -> "Verified":
+        return cls(
+            product=result.product,
+            version=result.version,
+            approvals=result.approvals,
+            approved_at=result.release.commit.entry.at,
+            files=tuple(result.files_json()),
+            bundle=result.bundle,
+            provisional_until=result.provisional_until,
+            revocations_known_until=result.revocations_known_until,
+            timestamped_at=result.timestamped_at,
+            platform_signed=result.platform_signed,
+            post_quantum=result.post_quantum,
+            warnings=result.warnings,
+        )
+
+    def __repr__(self) -> str:
+        kind = "emergency approval" if self.provisional_until else "approved"
+        return f"<Verified {self.product} {self.version}, {kind} on {self.approved_at:%Y-%m-%d}>"

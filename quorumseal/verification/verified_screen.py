@@ -95,6 +95,21 @@ def draw_details(screen: Screen, verified: VerificationResult) -> None:
     )
 
 
+def draw_trust_updates(screen: Screen, results: Sequence[VerificationResult]) -> None:
+    """Show the command that updates each trust file whose organization has a newer root of trust."""
+    outdated = {
+        verified.trust_context.update_command: verified
+        for verified in results
+        if verified.release.newest_policy.root != verified.trust_context.trust.root
+    }
+    for command, verified in outdated.items():
+        organization = verified.trust_context.trust.organization
+        if not verified.has_dangerous_root:
+            screen.say(Severity.FACT, f"{organization} has changed its administrators or their keys.")
+        source = f"get status.json from {organization} itself, and " if " --status " in command else ""
+        screen.command(f"To update your trust file, {source}run:", command)
+
+
 def revocations_line(context: TrustContext, *, at: datetime) -> tuple[Severity, str]:
     """Return the severity and text of the line that says up to what time revocations are known.
 
@@ -129,7 +144,7 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
         "post_quantum": verified.post_quantum,
         "approved_at": format_timestamp(release.commit.entry.at),
         "revocations_known_until": format_timestamp(known_until) if known_until else None,
-        "approvals": {role_tally.role: role_tally.signers for role_tally in release.tally.seats},
+        "approvals": verified.approvals,
         "approval_keys": [
             {"signer": name, "key": key.id, "key_kind": plain(KeyKind.of(key)), "is_revoked": is_revoked}
             for name, key, is_revoked in _keys_of_approvals(verified)
@@ -143,14 +158,6 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
             else {}
         ),
     }
-
-
-def files_json(verified: VerificationResult) -> list[dict[str, str]]:
-    """Return the local path, the approved name, and the hash of each verified file, for ``--json``."""
-    pairs = zip(verified.files, verified.release.artifacts, strict=True)
-    return [
-        {"path": file.path, "artifact": subject.name, "sha256": file.sha256.hex()} for file, subject in pairs
-    ]
 
 
 def _keys_of_approvals(verified: VerificationResult) -> list[tuple[str, Key, bool]]:

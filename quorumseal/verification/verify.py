@@ -19,7 +19,7 @@ from quorumseal.verification.bundle_discovery import (
     find_platform_signing_statements,
 )
 from quorumseal.verification.hashed_files import directory_of, verify_hashed_files, with_timestamp
-from quorumseal.verification.result import VerificationResult, VerifyOptions
+from quorumseal.verification.result import VerificationResult, Verified, VerifyOptions
 from quorumseal.verification.trust_context import TrustContext, add_adjacent_status, load_trust_context
 
 AnyPath: TypeAlias = str | os.PathLike[str]
@@ -39,7 +39,7 @@ def verify(
     require_timestamp: AnyPath | None = None,
     platform_signed: bool = False,
     at: datetime | None = None,
-) -> VerificationResult:
+) -> Verified:
     """Verify that files belong to a release that a quorum approved, like ``quorumseal verify`` but silently.
 
     Args:
@@ -77,7 +77,7 @@ def verify(
         platform_signed=platform_signed,
         at=at or datetime.now(UTC),
     )
-    return verify_paths([os.fspath(path) for path in paths], os.fspath(trust), options, no_progress)
+    return Verified.of(verify_paths([*map(os.fspath, paths)], os.fspath(trust), options, no_progress))
 
 
 def verify_paths(
@@ -103,6 +103,7 @@ def verify_paths(
         except UserFacingError as error:
             may_be_platform_signed = error.code in ("artifact.other", "bundle.missing")
             if may_be_platform_signed and any(map(find_platform_signing_statements, (paths[0], directory))):
+                error.command = ""
                 error.next_step = (
                     "This may be a platform-signed file, which only the release key vouches for. "
                     "To accept such files, add --platform-signed."

@@ -49,6 +49,7 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, status_command
 from quorumseal.terminal.times import time_text
+from quorumseal.verification.trust_context import trust_update_command
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.introductions import confirm_new_keys, own_replies
@@ -341,7 +342,7 @@ def _draw_adopted(
         screen.command(*status_command(viewer))
     if has_new_root:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
-        screen.command("", "quorumseal trust update --trust trust.json --status status.json")
+        screen.command("", trust_update_command("trust.json", status_url_of(agent.state.policy)))
     _draw_interrupted(agent, screen)
     if review.invalidated:
         screen.command("To reapprove the invalid releases:", agent.home.command("request --reapprove"))

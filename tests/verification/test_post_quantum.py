@@ -10,6 +10,7 @@ import pytest
 import quorumseal
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import read_trust
+from quorumseal.kernel.verifier import VerificationInput, verify
 from quorumseal.release_key.platform_statement import write_statement
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import ARTIFACT, PolicyFixture, approval, log, revoked_keys, signer, subject
@@ -137,9 +138,11 @@ def test_a_second_signature_of_the_wrong_length_is_named(hybrid: ConsumerDir) ->
 
 
 def test_platform_signed_files_never_have_a_post_quantum_proof(hybrid: ConsumerDir) -> None:
-    request = quorumseal.verify(
-        hybrid.directory / ARTIFACT, trust=hybrid.directory / "trust.json", at=hybrid.acme.now
-    ).request
+    inputs = VerificationInput(files=(), needs_files=False)
+    bundle = (hybrid.directory / BUNDLE).read_bytes()
+    request = verify(
+        bundle, hybrid.acme.trust, inputs, status=None, at=hybrid.acme.now
+    ).commit.ceremony.request
     hybrid.put(ARTIFACT, b"signed")
     statement = write_statement(request, [subject(content=b"signed")], secret("release-key"))
     hybrid.put("widget@1.0.signed-copies.json", statement)

@@ -23,6 +23,10 @@ def test_the_verify_function_returns_the_release_and_prints_nothing(
     verified = quorumseal.verify(file, trust=trust, at=at)
     assert (verified.product, verified.version) == ("widget", "1.0")
     assert (verified.provisional_until, verified.revocations_known_until) == (None, None)
+    printed = downloads.verify(f"{file} --json").json
+    assert [*verified.files] == printed["files"]
+    assert {role: [*names] for role, names in verified.approvals.items()} == printed["approvals"]
+    assert (verified.approved_at, repr(verified)) == (at, "<Verified widget 1.0, approved on 2027-01-04>")
     status = downloads.put("elsewhere.json", downloads.acme.status())
     assert quorumseal.verify(str(file), trust=trust, status=status, at=at).revocations_known_until == at
     assert capsys.readouterr() == ("", "")
