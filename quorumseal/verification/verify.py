@@ -77,7 +77,8 @@ def verify(
         platform_signed=platform_signed,
         at=at or datetime.now(UTC),
     )
-    return Verified.of(verify_paths([*map(os.fspath, paths)], os.fspath(trust), options, no_progress))
+    result = verify_paths([os.fspath(path) for path in paths], os.fspath(trust), options, no_progress)
+    return Verified.of(result)
 
 
 def verify_paths(
