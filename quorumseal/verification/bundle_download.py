@@ -72,6 +72,8 @@ def missing_bundle_error(
     end = options.typed.index("--") if "--" in options.typed else len(options.typed)
     words = ("quorumseal", *options.typed[:end], *added, "--fetch", *options.typed[end:])
     next_step = "Check that this command names the release that you want, and run it to download the bundle:"
+    if unknown := [word for word in added if word in ("PRODUCT", "VERSION")]:
+        next_step = f"To download the bundle, replace {' and '.join(unknown)} in this command, and run it:"
     return UserFacingError("bundle.missing", reason, next_step, command=" ".join(map(shell_quote, words)))
 
 

@@ -41,6 +41,7 @@ def test_a_bundle_is_downloaded_only_by_the_command_that_the_error_suggests(down
         assert command.endswith(" --product widget --version 2.0rc1 --fetch")
         assert run(downloads.directory, *shlex.split(command)[1:]).out.startswith("✓ Verified")
         assert requested[2:] == ["/acme/widget@2.0rc1.quorumseal.json?key=secret"]
+        assert "replace VERSION in this command" in downloads.verify().text
 
 
 @pytest.mark.parametrize(

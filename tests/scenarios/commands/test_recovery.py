@@ -144,6 +144,15 @@ def forge_release(status: bytes, root_keys: list[Path], directory: Path) -> None
     (directory / "status.json").write_bytes(log.status_file(entry, outcomes, at))
 
 
+def test_a_new_root_suggests_a_trust_update_without_a_status_file_if_there_is_a_status_url(
+    team: ProcessOrg,
+) -> None:
+    policy = team.create_organization().run("alice", "policy show --toml").out
+    (team.computer("alice") / "policy.toml").write_text(f'status_url = "https://acme.example/s"\n{policy}')
+    name = team.run("alice", "policy edit policy.toml --renew-root --yes --json").json["proposal"]
+    assert "quorumseal trust update --trust trust.json\n" in team.run("bob", f"policy sign {name} --yes").out
+
+
 def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     team.publish("widget@1.0")
