@@ -68,8 +68,8 @@ _WITH_STATUS_URL: Final = (
     '"quorumseal verify" can fail unless they add --offline.'
 )
 _WITHOUT_STATUS_URL: Final = (
-    "The policy has no status_url (see --url), so a revoked release will still verify for users who do not "
-    "download a new status.json."
+    "The policy has no status_url (see --url), so a release that you withdraw will still verify for users "
+    "who do not download a new status.json."
 )
 
 

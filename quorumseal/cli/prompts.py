@@ -14,6 +14,7 @@ from quorumseal.system.files import read_bytes
 from quorumseal.terminal.layout import detect_output_style, wrap
 
 _MAX_PASSPHRASE_BYTES: Final = 4096
+_DIFF: Final = "the diff"
 
 
 class YesOption:
@@ -47,7 +48,7 @@ def ask(prompt: str) -> str:
 
 
 def is_confirmed(
-    verb: str, *, otherwise: str = "cancel", show_diff: Callable[[], None] | None = None
+    verb: str, *, otherwise: str = "cancel", show_diff: Callable[[], None] | None = None, shows: str = _DIFF
 ) -> bool:
     """Show the standard confirmation prompt, and return whether the user typed "yes".
 
@@ -57,8 +58,9 @@ def is_confirmed(
         verb: What "yes" does, worded to complete ``Type "yes" to ...``.
         otherwise: What declining does, worded to complete ``press Enter to ...``.
         show_diff: Displays the diff. If it is given, the prompt also offers "d".
+        shows: What ``show_diff`` displays, worded to complete ``"d" to view ...``.
     """
-    diff_choice = '"d" to view the diff, ' if show_diff else ""
+    diff_choice = f'"d" to view {shows}, ' if show_diff else ""
     prompt = f'Type "yes" to {verb}, {diff_choice}or press Enter to {otherwise}: '
     while (answer := ask(prompt).lower()) not in ("yes", "no", "n", ""):
         if answer == "d" and show_diff:
@@ -68,14 +70,15 @@ def is_confirmed(
     return answer == "yes"
 
 
-def confirm(*, yes: bool, show_change: Callable[[], None] | None = None) -> None:
+def confirm(*, yes: bool, show_change: Callable[[], None] | None = None, shows: str = _DIFF) -> None:
     """Ask the user to confirm a signature, and raise ``prompt.declined`` if they cancel.
 
     Args:
         yes: Whether ``--yes`` was given, which skips the prompt.
         show_change: Displays the diff if the user types "d".
+        shows: What ``show_change`` displays, if that is not a diff.
     """
-    if not yes and not is_confirmed("sign", show_diff=show_change):
+    if not yes and not is_confirmed("sign", show_diff=show_change, shows=shows):
         raise declined()
 
 

@@ -113,7 +113,7 @@ def _members_text(roles: Set[str]) -> str:
     """Return the subject of a sentence about the members of any of the given roles."""
     others = f"{all_of(roles - {EVERYONE}, 'or')} role"
     if EVERYONE in roles:
-        return f"Anyone, including the {others}," if len(roles) > 1 else "Anyone"
+        return "Anyone on the team" + (f" or in the {others}" if len(roles) > 1 else "")
     return f"The {others}" if roles else "No one"
 
 

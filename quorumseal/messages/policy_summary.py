@@ -2,6 +2,7 @@
 """Summarizes a root of trust and a policy as a table that covers everything that grants authority."""
 
 from collections.abc import Iterator, Set
+from itertools import groupby
 from typing import TypeAlias
 
 from quorumseal.kernel.policy import Policy, Root
@@ -27,14 +28,17 @@ def describe_policy(root: Root, policy: Policy, *, with_keys: bool = True) -> li
     """
     return [
         ("People", ", ".join(_signer_text(signer) for signer in policy.signers if not signer.machine)),
-        *(
-            ("Machine signer", _machine_text(signer, policy) if with_keys else _signer_text(signer))
-            for signer in policy.signers
-            if signer.machine
-        ),
+        *describe_machines(policy, with_keys=with_keys),
         *_describe_rules(policy),
         *describe_settings(root, policy),
     ]
+
+
+def describe_machines(policy: Policy, *, with_keys: bool = True) -> Iterator[Line]:
+    """Yield a row for each machine signer."""
+    for signer in policy.signers:
+        if signer.machine:
+            yield "Machine signer", _machine_text(signer, policy) if with_keys else _signer_text(signer)
 
 
 def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
@@ -82,10 +86,15 @@ def list_keys(root: Root, policy: Policy, blocked: Set[str], owners: Owners) -> 
     ]
 
 
-def _signer_text(signer: Signer) -> str:
+def roles_text(signer: Signer) -> str:
+    """Return a signer's roles, and also the number of their keys unless they have exactly one."""
     roles = ", ".join(sorted(signer.roles - {EVERYONE})) or "no role"
     keys = "" if len(signer.keys) == 1 else f"; {count_text(len(signer.keys), 'key')}"
-    return f"{signer.name} ({roles}{keys})"
+    return roles + keys
+
+
+def _signer_text(signer: Signer) -> str:
+    return f"{signer.name} ({roles_text(signer)})"
 
 
 def _machine_text(machine: Signer, policy: Policy) -> str:
@@ -119,7 +128,11 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     yield "Emergencies", emergencies
     yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())
     yield from (("CI job", f"{ci_text(job)}.") for job in settings.jobs or ())
-    yield from (("CI account", f"{ci_text(account)}.") for account in settings.accounts or ())
+    for host, accounts in groupby(settings.accounts or (), key=lambda account: account.host):
+        yield (
+            "CI accounts",
+            f"At {host}, {all_of(f'{account.name} is {account.number}' for account in accounts)}.",
+        )
     if settings.status_url:
         yield "Status URL", f"New trust files check for revocations at {settings.status_url}"
     if settings.shipped:

@@ -84,16 +84,16 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             return Severity.WAITING, f"is approved. Its bundle will be ready {_ONCE_WITNESSED}"
         case ReleaseState.APPROVED if verdict.break_glass:
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}"
+        case ReleaseState.APPROVED if any(
+            request.is_open and not request.action.releases for request in record.requests
+        ):
+            return Severity.WARNING, f"is still valid{bundle}"
         case ReleaseState.APPROVED if warnings == 1 and main.findings[0].finding == MISSING_FINDINGS:
             return Severity.WARNING, f"is approved{bundle}; some signed findings are unavailable here"
         case ReleaseState.APPROVED if warnings:
             return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
         case ReleaseState.APPROVED if main.waivers or main.lifted_entries:
             return Severity.WARNING, f"is approved with an exception{bundle}"
-        case ReleaseState.APPROVED if any(
-            request.is_open and not request.action.releases for request in record.requests
-        ):
-            return Severity.WARNING, f"is still valid{bundle}"
         case ReleaseState.APPROVED:
             return Severity.PROVED, f"is approved{bundle}"
         case _:

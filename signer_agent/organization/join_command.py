@@ -169,7 +169,7 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
     if asks:
         if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():
             return
-        screen.line("Start your agent when you log in? It verifies the log, and never approves anything.")
+        screen.line("Start your agent when you log in? It checks the coordinator, and approves nothing.")
         if not is_confirmed("start the agent at login", otherwise="skip"):
             return
     try:

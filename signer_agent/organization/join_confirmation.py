@@ -20,7 +20,7 @@ which can be a tunnel, or for a demo policy, which the coordinator can invent li
 import os
 import re
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Final
 
@@ -56,7 +56,7 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
-from signer_agent.organization.screens import draw_code, draw_policy
+from signer_agent.organization.screens import draw_code, draw_first_policy, draw_policy
 from signer_agent.replica.replica import Replica
 from signer_agent.signing.statements import now
 
@@ -66,6 +66,7 @@ _SENT_CODE: Final = (
     "The verification code matches the one that came with the invitation. That proves something only if the "
     "code came from a colleague, and not from the operator or the coordinator."
 )
+_ALL: Final = "all settings"
 _CODE_OF_LOG: Final = re.compile(r"([0-9]{1,18}):?([0-9]{80})")
 
 
@@ -151,10 +152,12 @@ class JoinConfirmation:
 
     def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:
         screen, name = self._screen, self._agent.settings.name
-        others = names_text(signer.name for signer in policy.signers if signer.keys and signer.name != name)
-        question = f"Create the organization {root.organization} with {others}?"
-        screen.say(Severity.WAITING, f"{question} This policy expires on {expiry_text(policy.expires)}.")
-        draw_policy(screen, root, policy, at=now())
+
+        def draw_all() -> None:
+            screen.line(f"The policy expires on {expiry_text(policy.expires)}.")
+            draw_policy(screen, root, policy, at=now())
+
+        draw_first_policy(screen, root, policy, at=now())
         text = f"The policy lists your keys, and no others, under the name {name}."
         screen.say(Severity.PROVED, text, indent=GAP)
         if self._code is None:
@@ -164,7 +167,7 @@ class JoinConfirmation:
             draw_code(screen, heading, format_verification_code(policy.digest))
         else:
             check_code_of_policy(self._code, policy)
-        self._confirm(format_verification_code(policy.digest), signs=signs)
+        self._confirm(format_verification_code(policy.digest), signs=signs, draw_all=draw_all)
         replace_file(self._confirmed_file, f"{root.digest} {policy.digest}".encode())
 
     def _has_confirmed(self, root: str, policy: str) -> bool:
@@ -218,7 +221,7 @@ class JoinConfirmation:
             check_code_of_log(self._code, self._agent.replica, covering=current.position)
         self._confirm(format_log_verification_code(state), signs=False)
 
-    def _confirm(self, own_code: str, *, signs: bool) -> None:
+    def _confirm(self, own_code: str, *, signs: bool, draw_all: Callable[[], None] | None = None) -> None:
         if self._code is not None and self._is_code_sent:
             # Whoever wrote the invitation could have added the code of an organization that they invented.
             self._screen.say(Severity.UNKNOWN, _SENT_CODE, indent=GAP)
@@ -232,8 +235,8 @@ class JoinConfirmation:
             )
             raise UserFacingError("join.code", reason, next_step)
         if signs:
-            confirm(yes=self._yes)
-        elif not self._yes and not is_confirmed("trust this organization"):
+            confirm(yes=self._yes, show_change=draw_all, shows=_ALL)
+        elif not self._yes and not is_confirmed("trust this organization", show_diff=draw_all, shows=_ALL):
             reason = "Canceled. Your agent does not trust this organization yet"
             raise UserFacingError("prompt.declined", reason, "To finish joining, run the command again.")
 

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from quorumseal.kernel.policy import Policy, Root
+from quorumseal.messages.first_policy import describe_first_policy
 from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy, lost_key_text
 from quorumseal.messages.policy_warnings import notice_texts
@@ -31,6 +32,14 @@ def draw_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> 
     """Draw the summary of a policy, followed by the warnings about it."""
     screen.facts([*describe_policy(root, policy), ("Lost keys", lost_key_text(root))])
     draw_marked(screen, Severity.WARNING, notice_texts(find_warnings(root, policy, at=at)))
+
+
+def draw_first_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> None:
+    """Ask whether to create an organization, and draw the short summary of its policy with the warnings."""
+    screen.say(Severity.WAITING, f"Create the organization {root.organization}?")
+    screen.facts(describe_first_policy(root, policy, at=at))
+    draw_marked(screen, Severity.WARNING, notice_texts(find_warnings(root, policy, at=at)))
+    screen.say(Severity.FACT, "All other settings are the defaults.", indent=GAP)
 
 
 def draw_size_warning(screen: Screen, state: LogState, option: str) -> None:

@@ -149,6 +149,8 @@ class Guide:
         self._unused = read_examples(self.text)
         self.values = {"coordinator.acme.example:7443": team.address}
         """Example values on the page, and the real values that replace them in commands and output."""
+        self.printed: list[str] = []
+        """The output of each command that ``run`` has run."""
         team.environment["PAGER"] = "cat"
 
     def start(self, computer: str, beginning: str, *, add: str = "") -> RunningExample:
@@ -164,6 +166,7 @@ class Guide:
         printed = self.start(computer, beginning, add=add).finish(exit_code=exit_code)
         for reply, name in re.findall(r"(?m)^ +((\S+)/\d{5}-\S+)$", printed):
             self.values["REPLY"], self.values[f"send you: {name}/[...]"] = reply, f"send you: {reply}"
+        self.printed.append(printed)
         return printed
 
     def block(self, language: str, index: int = 0) -> str:

@@ -6,7 +6,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from tests.docs.guide import Example, Guide, RunningExample, check_output, read_examples
+from tests.docs.concepts import CONCEPTS, find_other_concepts
+from tests.docs.guide import DOCS, Example, Guide, RunningExample, check_output, read_examples
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
@@ -32,7 +33,7 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     bob = RunningExample(team, "bob", Example(f"quorumseal join {PLAIN}", shown))
     eventually(lambda: "Waiting for" in bob.printed or bob.process.poll() is not None)
     team.join_initial_signers({name: invited[name] for name in ("alice", "carol")})
-    bob.finish()
+    joined = bob.finish()
 
     guide.run("alice", "echo hello")
     for name in "bob", "carol":
@@ -49,6 +50,17 @@ def test_three_people_make_and_verify_their_first_release(team: ProcessOrg) -> N
     guide.run("alice/download", "echo x")
     guide.run("alice/download", "quorumseal verify", exit_code=3)
     guide.check_all_ran("quorumseal coordinator run", "quorumseal join")  # Both ran above.
+    screens = " ".join([joined, *guide.printed])
+    assert ("Approve widget 1.0" in screens, find_other_concepts(screens)) == (True, set())
+
+
+def test_the_first_tutorial_introduces_fifteen_concepts_and_no_others() -> None:
+    page = (DOCS / "tutorials/first-release.md").read_text().partition("## Next steps")[0]
+    assert {term.lower().removesuffix("s") for term in re.findall(r"(?<!\*)\*([\w -]+)\*(?!\*)", page)} == {
+        concept.removesuffix("s") for concept in CONCEPTS
+    }
+    assert (len(CONCEPTS), find_other_concepts(page)) == (15, set())
+    assert find_other_concepts(f"{page} Witnesses cosign the log.") == {"witness", "log"}
 
 
 def test_an_organization_is_created_from_a_policy_file(team: ProcessOrg) -> None:

@@ -160,7 +160,7 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         replace(config, settings=replace(config.settings, demo=True)), at=START
     )
     others = "pat (no role; 0 keys), rita (managers)"
-    anyone = "who can include the requester. Anyone can request it."
+    anyone = "who can include the requester. Anyone on the team can request it."
     release = (
         "Requires 1 approval each from engineering and security, not counting the requester. "
         "The managers role can request it. The security role can veto it."

@@ -49,7 +49,9 @@ def test_ci_jobs_and_accounts_survive_a_policy_file_round_trip() -> None:
 def test_the_first_policy_summary_shows_ci_jobs_and_accounts() -> None:
     first = first_proposal(WITH)
     assert first.root is not None
-    assert {("CI job", JOB), ("CI account", ACCOUNT)} <= {*describe_policy(first.root, first.policy)}
+    assert {("CI job", JOB), ("CI accounts", "At github.com, rita is 583231.")} <= {
+        *describe_policy(first.root, first.policy)
+    }
 
 
 def test_adding_a_ci_job_or_account_is_marked_as_weakening() -> None:

@@ -75,7 +75,7 @@ def test_the_diff_shows_added_changed_and_removed_rules_for_each_product() -> No
         replace(release, products=names("widget")),
         replace(revoke, action=release.action, products=names("gadget new")),
     )
-    any_two = "Requires any 2 people, who can include the requester. Anyone can request it."
+    any_two = "Requires any 2 people, who can include the requester. Anyone on the team can request it."
     found = lines(POLICY, replace(POLICY, rules=moved))
     assert [line.partition(" Old rule: ")[0] for line in found] == [
         f"! Change the release rule for gadget. New rule: {any_two}",

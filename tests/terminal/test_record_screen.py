@@ -289,6 +289,14 @@ def test_the_list_shows_a_row_for_each_release_and_its_other_open_requests() -> 
         """)
 
 
+def test_a_release_with_warnings_is_not_called_approved_while_its_revocation_is_open() -> None:
+    org = org_with_findings()
+    org.approve(org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT)), "carol")
+    org.cosign_checkpoint()
+    org.submit_request("rita", "revoke")
+    assert verdict_line(org.record(), CAROL)[1].startswith("widget 1.0 is still valid")
+
+
 def test_counts_name_lists_and_durations_are_formatted_as_natural_english() -> None:
     assert [count_text(1, "policy", "policies"), count_text(1200, "file")] == ["1 policy", "1,200 files"]
     assert [names_text([]), names_text("abc", "or", you="c")] == ["nobody", "you, a, or b"]
