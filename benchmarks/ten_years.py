@@ -182,7 +182,7 @@ class GeneratedHistory:
                 max_witnessed_age=30 * DAY,
             )
             home.write_trust(trust)
-        self.team.copy_to("consumer", self.home(ADMINISTRATORS[0]).trust_file)
+        self.team.copy_trust("consumer", by=ADMINISTRATORS[0])
 
 
 def main() -> None:

@@ -8,7 +8,7 @@ from typing import Final
 
 from coordinator.commands import phone_invitation
 from coordinator.commands.invitations import INVITATION_LIMITS, draw_invitations, invite_all
-from coordinator.membership.operator_changes import withdraw
+from coordinator.membership.operator_changes import set_absent, withdraw
 from coordinator.server.bootstrap import store_first_policy_draft
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
@@ -19,9 +19,11 @@ from coordinator.server.settings import (
     in_directory,
     read_settings,
 )
-from coordinator.storage.storage import Storage
+from coordinator.storage.storage import Storage, Transaction
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.policy.report_types import PolicyError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -31,7 +33,8 @@ Invite a new signer or an auditor, and print the command that they run to join.
 This replaces their earlier invitation. The coordinator can keep running.
 
 Anyone who joins can read the log. Only the policy administrators can give them
-a role."""
+a role. If an initial signer is away, --withdraw lets the setup continue, and
+the first policy lists that signer without keys."""
 
 
 class Options(CommandOptions, DataDirOption):
@@ -57,7 +60,7 @@ def run(options: Options) -> int:
         settings = read_settings(directory)
         with closing(Storage(settings.database, settings.organization)) as storage:
             if options.withdraw:
-                _withdraw(storage, options.name, as_json=options.json)
+                _withdraw(settings, storage, options.name, as_json=options.json)
             elif options.phone:
                 _invite_passkey(settings, storage, options.name, as_json=options.json)
             else:
@@ -72,6 +75,8 @@ def _invite(
     with storage.writing() as transaction:
         if not is_created and (name in store_first_policy_draft(transaction, settings)) == auditor:
             raise _initial_setup_error(settings, name, auditor=auditor)
+        if not is_created:
+            set_absent(transaction, name, is_absent=False)
         invitations = invite_all(transaction, settings, [name], auditor=auditor)
     if as_json:
         print_json({"done": True, "invitation": str(invitations[name])})
@@ -106,9 +111,13 @@ def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: b
     )
 
 
-def _withdraw(storage: Storage, name: str, *, as_json: bool) -> None:
+def _withdraw(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
+    is_created = check_database(settings, storage) is not None
     with storage.writing() as transaction:
-        if not withdraw(transaction, name):
+        is_initial = not is_created and name in store_first_policy_draft(transaction, settings)
+        if is_initial:
+            _continue_without(transaction, name)
+        if not (withdraw(transaction, name) or is_initial):
             next_step = (
                 f'To block keys that are in the policy, members can run "quorumseal key block {name}".'
             )
@@ -119,3 +128,17 @@ def _withdraw(storage: Storage, name: str, *, as_json: bool) -> None:
     screen = Screen(sys.stdout)
     screen.say(Severity.FACT, f"Withdrew the invitation for {name}.")
     screen.add("Keys that were enrolled with this invitation are now rejected, unless the policy lists them.")
+    if is_initial:
+        screen.add(f"The setup continues, and the first policy lists {name} without keys.")
+        screen.command(
+            "To add the keys later, an administrator runs:", f"quorumseal policy edit --add {name}"
+        )
+
+
+def _continue_without(transaction: Transaction, name: str) -> None:
+    try:
+        set_absent(transaction, name, is_absent=True)
+    except PolicyError as unworkable:
+        error = explain_policy_error(unworkable)
+        error.lead = f"Nothing was changed, because the setup cannot continue without {name}"
+        raise error from None

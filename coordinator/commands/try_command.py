@@ -178,7 +178,7 @@ class _Demo:
         self._decide("carol", "gives the last approval", ["approve", release])
         self._show("alice downloads the bundle, which proves the approvals", f"fetch {release}")
         self._finish("alice", self._start("alice", ["fetch", release, "--to", str(output_dir)]))
-        shutil.copy(self._homes / "alice" / "trust.json", output_dir)
+        shutil.copy(self._homes / "alice" / "agent-trust.json", output_dir / "trust.json")
         self._pause()
 
     def reject(self, release: str, tampered: Path, previous: Path) -> None:

@@ -90,7 +90,12 @@ class MemberDirectory:
         """Return the pending proposals and enrollments, and the names that have an unused invitation."""
         credentials = self.active_credentials.values()
         unused = (credential for credential in credentials if not credential.envelope)
-        invited = {credential.name for credential in unused if credential.expires and at < credential.expires}
+        # The setup still waits for an initial signer whose invitation has expired.
+        invited = {
+            credential.name
+            for credential in unused
+            if credential.expires and (at < credential.expires or self.state is None)
+        }
         stored = sorted(self.snapshot.proposals.values(), key=lambda proposal: proposal.at)
         return PendingPolicyChanges(
             proposals=tuple(proposal.proposal for proposal in stored),

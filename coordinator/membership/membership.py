@@ -178,7 +178,8 @@ def _draft_first_policy(transaction: Transaction, members: MemberDirectory, *, a
     bootstrap = members.snapshot.bootstrap
     if bootstrap is None:
         return
-    _, founders = read_initial_signers(bootstrap.policy_file)
+    absent = bootstrap.absent or frozenset()
+    _, founders = read_initial_signers(bootstrap.policy_file, absent=absent)
     enrolled = {
         enrollment.name: enrollment for enrollment in members.enrollments if enrollment.key is not None
     }
@@ -193,7 +194,12 @@ def _draft_first_policy(transaction: Transaction, members: MemberDirectory, *, a
         return
     try:
         draft = draft_first_policy(
-            bootstrap.policy_file, enrollments, origin=bootstrap.origin, log_key=bootstrap.log_key, at=at
+            bootstrap.policy_file,
+            enrollments,
+            origin=bootstrap.origin,
+            log_key=bootstrap.log_key,
+            absent=absent,
+            at=at,
         )
     except QuorumsealError as error:
         message = explain_policy_error(error) if isinstance(error, PolicyError) else error

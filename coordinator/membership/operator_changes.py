@@ -16,6 +16,7 @@ from coordinator.membership.store import (
 from coordinator.storage.storage import Transaction
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
+from quorumseal.policy.bootstrap import read_initial_signers
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.invitations import Invitation, read_addresses
@@ -25,7 +26,25 @@ from quorumseal.rules.proposals import Proposal
 
 def store_bootstrap_config(transaction: Transaction, policy_file: str, *, origin: str, log_key: Key) -> None:
     """Store the inputs for the first policy, which is drafted once all initial signers have enrolled."""
-    put(transaction, "", BootstrapConfig(policy_file=policy_file, origin=origin, log_key=log_key))
+    earlier = load_membership(transaction).bootstrap
+    absent = earlier.absent if earlier else None
+    put(
+        transaction,
+        "",
+        BootstrapConfig(policy_file=policy_file, origin=origin, log_key=log_key, absent=absent),
+    )
+
+
+def set_absent(transaction: Transaction, name: str, *, is_absent: bool) -> None:
+    """Decide whether the first policy waits for an initial signer, or lists that signer without keys.
+
+    Raises:
+        PolicyError: The organization could not work without this signer's keys.
+    """
+    if (bootstrap := load_membership(transaction).bootstrap) is not None:
+        absent = (bootstrap.absent or frozenset()) - {name} | ({name} if is_absent else set())
+        read_initial_signers(bootstrap.policy_file, absent=absent)
+        put(transaction, "", replace(bootstrap, absent=absent or None))
 
 
 def invite(

@@ -36,6 +36,8 @@ class BootstrapConfig(MembershipItem):
     policy_file: str
     origin: Origin
     log_key: Key
+    absent: frozenset[Name] | None = None
+    """The initial signers whose invitations were withdrawn. The first policy lists them without keys."""
 
 
 class EnrollmentCredential(MembershipItem):

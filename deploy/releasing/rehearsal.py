@@ -53,7 +53,7 @@ def play(directory: Path, files: Path, version: str, repository: Path) -> None:
         rebuild(team, files, version, repository)
         download = team.computer("stranger")
         team.run("alice", f"fetch quorumseal@{version} --to {shlex.quote(str(download))}")
-        team.copy_to("stranger", team.computer("alice") / ".quorumseal/trust.json")
+        team.copy_trust("stranger", by="alice")
         shutil.copytree(files, download / "files")
         install(team, version)
 

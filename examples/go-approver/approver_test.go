@@ -167,7 +167,7 @@ func TestAPersonWithTwoRolesFillsOneSeat(t *testing.T) {
 
 func TestThePinNeverMovesBack(t *testing.T) {
 	home := t.TempDir()
-	expect(t, os.WriteFile(filepath.Join(home, "trust.json"), fmt.Appendf(nil, `{"root": %q}`, firstPin.Root), 0o600), "")
+	expect(t, os.WriteFile(filepath.Join(home, "agent-trust.json"), fmt.Appendf(nil, `{"root": %q}`, firstPin.Root), 0o600), "")
 	second := sign("policy", newPolicy(secondRoot, digest(firstPolicy.Payload)), "carol", "dave")
 	// The former administrators can put any digest in the history of a policy under their old root.
 	fork := sign("policy", newPolicy(firstRoot, digest(firstPolicy.Payload), digest(second.Payload)), "alice", "bob")

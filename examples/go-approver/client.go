@@ -76,12 +76,12 @@ func connect(ctx context.Context, home string) (*approver, error) {
 	return nil, errors.New("the policy does not list your signing key as a classical key under your name")
 }
 
-// verifyAndPin verifies the policy against the pin of the last run, or at first against trust.json, and saves the new pin.
+// verifyAndPin verifies the policy against the pin of the last run, or at first against agent-trust.json, and saves the new pin.
 func verifyAndPin(response *pb.GetPolicyResponse, home string) (*organization, error) {
 	path := filepath.Join(home, "go-approver.json")
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		data, err = os.ReadFile(filepath.Join(home, "trust.json"))
+		data, err = os.ReadFile(filepath.Join(home, "agent-trust.json"))
 	}
 	if err != nil {
 		return nil, err

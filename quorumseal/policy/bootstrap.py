@@ -45,20 +45,30 @@ def suggest_policy_file(
     return write_policy_config(config, omits_root=len(config.root) < len(config.people))
 
 
-def read_initial_signers(policy_file: str, file_name: str = "policy.toml") -> tuple[str, tuple[str, ...]]:
+def read_initial_signers(
+    policy_file: str, file_name: str = "policy.toml", *, absent: Set[str] = frozenset()
+) -> tuple[str, tuple[str, ...]]:
     """Return the organization's name and the signers to invite, from the text of the first ``policy.toml``.
+
+    The signers in ``absent`` are listed without keys, as if the file named them in ``without_keys``.
 
     Raises:
         PolicyError: The file is invalid, or describes a policy that could not work.
     """
-    config = _read_first_config(policy_file, file_name)
+    config = _read_first_config(policy_file, file_name, absent=absent)
     for name in config.roles_of:
         check_log_origin(f"{config.organization}/{name}")  # This will be the signer's witness name.
     return config.organization, tuple(name for name in config.roles_of if name not in config.without_keys)
 
 
 def draft_first_policy(
-    policy_file: str, enrollments: Sequence[Enrollment], *, origin: str, log_key: Key, at: datetime
+    policy_file: str,
+    enrollments: Sequence[Enrollment],
+    *,
+    origin: str,
+    log_key: Key,
+    absent: Set[str] = frozenset(),
+    at: datetime,
 ) -> Proposal:
     """Draft the first root of trust and policy. If a name enrolled twice, the later enrollment is used."""
     with_keys = [enrollment for enrollment in enrollments if enrollment.key]
@@ -66,7 +76,7 @@ def draft_first_policy(
     agents = {enrollment.name: enrollment.agent_key for enrollment in with_keys if enrollment.agent_key}
     keyring = Keyring(signing=signing, agents=agents, origin=origin, log_key=log_key)
     hybrid = {name for name, (key,) in signing.items() if key.is_hybrid}
-    return draft(_read_first_config(policy_file, hybrid=hybrid), keyring, DraftBase(), at=at)
+    return draft(_read_first_config(policy_file, hybrid=hybrid, absent=absent), keyring, DraftBase(), at=at)
 
 
 def draft_log_change(
@@ -116,8 +126,11 @@ def preview_first_policy(config: PolicyConfig, *, at: datetime) -> tuple[Root, P
 
 
 def _read_first_config(
-    policy_file: str, name: str = "policy.toml", hybrid: Set[str] = frozenset()
+    policy_file: str,
+    name: str = "policy.toml",
+    hybrid: Set[str] = frozenset(),
+    absent: Set[str] = frozenset(),
 ) -> PolicyConfig:
-    config = read_policy_config(policy_file, name, hybrid=hybrid)
+    config = read_policy_config(policy_file, name, hybrid=hybrid, absent=absent)
     check_policy_config(config, is_first_policy=True)
     return config

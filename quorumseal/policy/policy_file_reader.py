@@ -44,6 +44,7 @@ def read_policy_config(
     *,
     current: PolicyConfig | None = None,
     hybrid: Set[str] = frozenset(),
+    absent: Set[str] = frozenset(),
 ) -> PolicyConfig:
     """Parse the text of a ``policy.toml`` file. ``satisfiability`` checks whether the policy could work.
 
@@ -54,24 +55,27 @@ def read_policy_config(
             there, so that an edit neither creates a new root of trust nor drops offline keys by accident.
             So does the ``shipped`` setting.
         hybrid: The people who have hybrid keys. A first policy prefers them as its default administrators.
+        absent: Signers to treat as if the file named them in ``without_keys``.
 
     Raises:
         PolicyError: The text is not valid TOML, or a setting is missing, unknown, or invalid.
     """
     try:
         fields = FieldReader(parse_toml(policy_file, allow_dates=True))
-        config = _read_config(fields, current, hybrid)
+        config = _read_config(fields, current, hybrid, absent)
         fields.require_all_read()
     except FormatError as error:
         raise invalid("invalid_file", problem=(file_name, str(error.facts["detail"]))) from None
     return config
 
 
-def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[str]) -> PolicyConfig:
+def _read_config(
+    fields: FieldReader, current: PolicyConfig | None, hybrid: Set[str], absent: Set[str]
+) -> PolicyConfig:
     fields.require_known(*_TOP_LEVEL_KEYS)
     organization = _parse(fields, "organization", check_name)
     people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
-    without_keys = _names(fields, "without_keys")
+    without_keys = _names(fields, "without_keys") | (absent & {*people, *machines})
     rules = tuple(map(_read_rule, fields.objects("rule")))
     root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
     with_keys = {name: roles for name, roles in people.items() if name not in without_keys}

@@ -97,8 +97,8 @@ def rules_for(action: Action, rules: Iterable[Rule]) -> list[Rule]:
 def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
     """Raise ``PolicyError`` if a configuration is inconsistent or could not work.
 
-    In an organization's first policy, every rule must be satisfiable by the signers who have keys. Later
-    policies may count on signers without keys, because a stolen key must be revocable before it is replaced.
+    A rule may count on signers without keys, because a stolen key must be revocable before it is replaced,
+    and the setup must not have to wait for someone who is away.
     """
     _check_names(config)
     with_keys = config.roles_of.keys() - config.without_keys
@@ -114,7 +114,7 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
     if not rules_for(Action.RELEASE, config.rules):
         raise unworkable("no_release_rule")
     for rule in config.rules:
-        _check_rule(rule, config, config.without_keys if is_first_policy else frozenset())
+        _check_rule(rule, config)
     # The coordinator drafts the first policy, so it could list its own key as someone's offline key.
     if is_first_policy and config.offline_keys:
         raise invalid("offline_key_in_first_policy")
@@ -230,15 +230,10 @@ def _check_known(setting: str, names: Iterable[str], known: Set[str], expected: 
         raise invalid("unknown_name", setting=setting, name=name, expected=expected, suggestion=suggestion)
 
 
-def _check_rule(rule: Rule, config: PolicyConfig, unable: Set[str]) -> None:
-    """Check that someone can make a request that can be approved, without the signers in ``unable``."""
+def _check_rule(rule: Rule, config: PolicyConfig) -> None:
+    """Check that someone can make a request that can be approved."""
     signers = [
-        Signer(
-            name=name,
-            machine=name in config.machines,
-            roles=frozenset() if name in unable else roles,
-            keys=(),
-        )
+        Signer(name=name, machine=name in config.machines, roles=roles, keys=())
         for name, roles in config.roles_of.items()
     ]
     requesters = requesters_of(rule, signers)

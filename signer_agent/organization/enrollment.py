@@ -2,19 +2,22 @@
 """The first stage of ``join``: sets up the agent home directory and enrolls its keys with the coordinator."""
 
 import os
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from itertools import count
 from pathlib import Path
 from typing import Final
 
-from quorumseal.errors import UserFacingError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import create_key_file, read_public_key
+from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.rpc.transport import COMMAND_SECONDS, CoordinatorTimeBudget
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.system.files import read_bytes, remove_file, replace_file, write_private_file
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -22,8 +25,30 @@ from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrollment
 
 _CERTIFICATE: Final = "coordinator.pem"
+FIRST_FILES: Final = f"*.key agent.toml {_CERTIFICATE} replica.sqlite*"
+"""The patterns of the files that ``join`` creates before it enrolls the keys."""
 _ENROLLED: Final = "enrolled"
 """The name of the file that records which invitation was used to enroll the keys."""
+
+
+def check_same_member(home: AgentHome, invitation: Invitation) -> None:
+    """Fail if the directory is already the agent home of another person, or for another organization."""
+    earlier = home.read_settings() if home.has_joined else None
+    if earlier and (earlier.organization, earlier.name) != (invitation.organization, invitation.name):
+        raise other_home_error(
+            home,
+            f"The invitation is for {invitation.name} at {invitation.organization}, but "
+            f"{shell_quote(str(home.directory))} is already the agent home of {earlier.name} at "
+            f"{earlier.organization}",
+        )
+
+
+def other_home_error(home: AgentHome, reason: str) -> UserFacingError:
+    """Return the error for an invitation that needs an agent home directory of its own."""
+    paths = (f"{home.directory}-{number}" for number in count(2))
+    command = AgentHome.find(next(path for path in paths if not os.path.lexists(path))).command("join")
+    next_step = "Nothing was changed. To join in another directory, run:"
+    return UserFacingError("usage.home", reason, next_step, command=command)
 
 
 def prepare_home(
@@ -35,24 +60,12 @@ def prepare_home(
     is_air_gapped: bool,
     yes: bool,
 ) -> ChosenKey | None:
-    """Create the keys and settings in an agent home directory.
-
-    A directory that has already joined keeps its keys and its root of trust. Only the coordinator's address
-    and certificate are updated.
+    """Create the keys and settings in an agent home directory that trusts no organization yet.
 
     Returns:
         The signing key, if this call selected or created one.
     """
-    earlier, directory = home.read_settings() if home.has_joined else None, shell_quote(str(home.directory))
-    if earlier and (earlier.organization, earlier.name) != (invitation.organization, invitation.name):
-        reason = f"{directory} is already the agent home of {earlier.name} at {earlier.organization}"
-        raise UserFacingError("usage.home", reason, "Specify a different directory with --home.")
-    has_root = home.read_trust() is not None and not is_air_gapped
-    if choice.is_new and has_root and not _is_enrolled_by(home, invitation):
-        reason = f"Cannot create a new key, because {directory} already has keys and joining again keeps them"
-        raise UserFacingError(
-            "usage.home", reason, "If the keys are lost or stolen, move the directory away, and join again."
-        )
+    earlier = home.read_settings() if home.has_joined else None
     certificate, signs = (
         (None, True) if is_air_gapped else _contact_coordinator(invitation, is_new=not earlier)
     )
@@ -72,24 +85,49 @@ def prepare_home(
     settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
-    home.write_settings(
-        replace(settings, coordinator=invitation.address, certificate=_save_certificate(home, certificate))
-    )
+    pinned = save_certificate(home.directory, certificate)
+    home.write_settings(replace(settings, coordinator=invitation.address, certificate=pinned))
     return chosen
 
 
-def enroll(agent: Agent, invitation: Invitation) -> None:
-    """Send the agent's public keys to the coordinator, unless this invitation has already enrolled them."""
-    settings, voucher = agent.settings, Key.of(invitation.key.public)
-    if _is_enrolled_by(agent.home, invitation):
-        return
-    signing = [agent.open_signing_key()] if settings.key else []
+@contextmanager
+def undoing_refused_enrollment(home: AgentHome, invitation: Invitation, patterns: str) -> Iterator[None]:
+    """Restore the settings, and delete the new files that match ``patterns``, if enrolling fails.
+
+    If the coordinator did not answer, it may have stored the new keys, so they are kept for the next attempt.
+    """
+
+    def matching() -> set[Path]:
+        return {path for pattern in patterns.split() for path in home.directory.glob(pattern)}
+
+    before, had_directory = matching(), home.directory.exists()
+    settings = (home.settings_file, home.directory / _CERTIFICATE)
+    saved = {str(path): read_bytes(str(path), MAX_DOCUMENT_BYTES) for path in settings if path in before}
+    try:
+        yield
+    except QuorumsealError as error:
+        if not is_enrolled_by(home, invitation):
+            for file, content in saved.items():
+                with write_private_file(file, replace=True) as output:
+                    output.write(content)
+            for path in () if error.code.startswith("coordinator.") else matching() - before:
+                remove_file(str(path))
+            if not had_directory:
+                with suppress(OSError):  # The directory was never created, or is not empty.
+                    home.directory.rmdir()
+        raise
+
+
+def enroll(agent: Agent, invitation: Invitation, new_key: PrivateKey | None = None) -> None:
+    """Send the agent's public keys to the coordinator, with ``new_key`` in place of its signing key."""
+    settings = agent.settings
+    signing = [new_key or agent.open_signing_key()] if settings.key else []
     enrollment = Enrollment(
         organization=settings.organization,
         name=settings.name,
         key=Key.of(signing[0].public) if signing else None,
         agent_key=Key.of(agent.agent_key.public),
-        voucher=voucher,
+        voucher=Key.of(invitation.key.public),
     )
     envelope = sign_enrollment(enrollment, [*signing, agent.agent_key, invitation.key])
     if agent.is_air_gapped:
@@ -97,10 +135,15 @@ def enroll(agent: Agent, invitation: Invitation) -> None:
         return
     with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as transport:
         transport.enroll(envelope)
-    replace_file(str(agent.home.directory / _ENROLLED), voucher.id.encode())
 
 
-def _is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
+def record_enrollment(agent: Agent, invitation: Invitation) -> None:
+    """Remember that this invitation has enrolled the keys. An air-gapped agent cannot know that."""
+    if not agent.is_air_gapped:
+        replace_file(str(agent.home.directory / _ENROLLED), invitation.key.public.id.encode())
+
+
+def is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
     marker, voucher = str(home.directory / _ENROLLED), Key.of(invitation.key.public)
     return os.path.lexists(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode()
 
@@ -124,8 +167,9 @@ def _contact_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes
     return certificate, is_new and fetch_needs_signing_key(invitation, certificate)
 
 
-def _save_certificate(home: AgentHome, certificate: bytes | None) -> Path | None:
+def save_certificate(directory: Path, certificate: bytes | None) -> Path | None:
+    """Write the coordinator's certificate, if it has one to pin, and return the file."""
     if certificate is None:
         return None
-    replace_file(str(home.directory / _CERTIFICATE), certificate)
-    return home.directory / _CERTIFICATE
+    replace_file(str(directory / _CERTIFICATE), certificate)
+    return directory / _CERTIFICATE

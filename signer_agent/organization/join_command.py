@@ -7,42 +7,67 @@ from the state that is saved in the agent home directory.
 
 import sys
 from argparse import ArgumentParser, BooleanOptionalAction
-from contextlib import suppress
+from contextlib import ExitStack
 from math import inf
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
-from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import Key
 from quorumseal.messages.formatting import all_of, format_log_verification_code
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.key_confirmation import Reply
 from quorumseal.policy.policy_edits import PolicyEditOptions
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.invitations import Invitation
+from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
-from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
+from signer_agent.organization.enrollment import (
+    FIRST_FILES,
+    check_same_member,
+    enroll,
+    has_enrolled,
+    is_enrolled_by,
+    other_home_error,
+    own_keys,
+    prepare_home,
+    record_enrollment,
+    undoing_refused_enrollment,
+)
 from signer_agent.organization.introductions import SentCode, draw_reply, reply_of, split_invitation
 from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
 from signer_agent.organization.join_recovery import follow_recovery
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_policy_context
+from signer_agent.organization.rejoining import (
+    check_serves_own_log,
+    find_unlisted_keys,
+    is_listed,
+    needs_to_enroll,
+    replace_lost_key,
+    save_settings,
+    trying_address,
+)
 from signer_agent.organization.screens import TRANSFER_HINT, draw_code, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
 
 ABOUT: Final = """\
-Join an organization with the invitation that its operator sent you.
+Join an organization with the invitation that you were sent.
 
 The initial signers wait for each other, compare a verification code, and sign
-the first policy. Anyone who joins later compares the code with a colleague.
+the first policy. Anyone who joins later gets one line to send to each
+administrator. If you have joined before, "join -" asks for a new invitation.
 If you interrupt this command, run it again to continue. After a recovery, it
 also lists what your copy of the log would lose, and asks you to agree.
 
@@ -80,38 +105,99 @@ def run(options: Options) -> int:
     is_air_gapped = bool(options.out or options.source)
     is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
     invitation, sent = (None, None) if is_resuming else _read_invitation(options.line)
-    # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
-    is_code_sent = options.line not in (None, "-") or options.code is None
-    options.code = sent.code if sent and options.code is None and not options.yes else options.code
-    choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
-        chosen = prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes)
-    is_first_time = home.read_trust() is None
-    with open_agent(options, waits_seconds=0 if options.no_wait else inf) as agent:
+        check_same_member(home, invitation)
+    is_first_time = not home.has_joined or home.read_trust() is None
+    with ExitStack() as stack:
+        chosen = None
+        if is_first_time and invitation is not None:
+            if not is_air_gapped:  # The keys in a transfer file can still be submitted after a failure.
+                stack.enter_context(undoing_refused_enrollment(home, invitation, FIRST_FILES))
+            choice = KeyOptions.of(options)
+            chosen = prepare_home(
+                home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes
+            )
+        agent = stack.enter_context(open_agent(options, waits_seconds=0 if options.no_wait else inf))
         if chosen and chosen.made:
             agent.cache_unlocked_key(chosen.source, chosen.made)
-        if not is_first_time and follow_recovery(agent, screen, code=options.code, yes=options.yes):
-            options.code = None  # The code was that of the restored log, and not that of the proposal.
-        is_recovering = invitation is not None or agent.replica.is_closed
-        if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
-            enroll(agent, invitation)
-        if is_first_time:
-            waits = not (options.no_wait or agent.is_air_gapped)
-            confirmation = JoinConfirmation(
-                agent, screen, code=options.code, is_code_sent=is_code_sent, yes=options.yes
-            )
-            if not confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
-                _report_waiting(agent, confirmation, screen, as_json=options.json)
-                return ExitCode.WAITING if waits else ExitCode.DONE
-        elif is_recovering and (exit_code := _sign_new_log(agent, options)) is not None:
+        join = _join_first_time if is_first_time else _join_again
+        if (exit_code := join(agent, screen, options, invitation, sent)) is not None:
             return exit_code
         state = agent.sync()
         if options.code is not None:
             check_any_code(options.code, agent)
         if options.at_login or (options.at_login is None and is_first_time and not options.yes):
             _offer_login(agent, screen, asks=not options.at_login)
-        _report_joined(agent, state, screen, as_json=options.json)
+        if is_resuming and not (is_first_time or options.json):
+            screen.command("If you have a new invitation, run:", home.command("join -"))
+        _report_joined(agent, state, screen, is_invited=sent is not None, as_json=options.json)
     return ExitCode.DONE
+
+
+def _join_first_time(
+    agent: Agent, screen: Screen, options: Options, invitation: Invitation | None, sent: SentCode | None
+) -> int | None:
+    """Enroll the keys and pin the root of trust. Return an exit code if the setup is still waiting."""
+    if invitation is not None and not is_enrolled_by(agent.home, invitation):
+        enroll(agent, invitation)
+        record_enrollment(agent, invitation)
+    # A pasted command looks the same as a typed one, so a --code next to the invitation may be part of it.
+    code, is_code_sent, inviter = options.code, options.line not in (None, "-"), None
+    if sent is not None and code is None and not options.yes:
+        code, inviter = sent.code, sent.inviter
+    confirmation = JoinConfirmation(
+        agent, screen, code=code, is_code_sent=is_code_sent, inviter=inviter, yes=options.yes
+    )
+    waits = not (options.no_wait or agent.is_air_gapped)
+    if confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
+        return None
+    _report_waiting(agent, confirmation, screen, as_json=options.json)
+    return ExitCode.WAITING if waits else ExitCode.DONE
+
+
+def _join_again(
+    agent: Agent, screen: Screen, options: Options, invitation: Invitation | None, sent: SentCode | None
+) -> int | None:
+    """Follow a recovery, or use a new invitation. Return an exit code if the user has signed a new log."""
+    with trying_address(agent, invitation):
+        if follow_recovery(agent, screen, code=options.code, yes=options.yes):
+            options.code = None  # The code was that of the restored log, and not that of the proposal.
+        if invitation is None:
+            return _sign_new_log(agent, options) if agent.replica.is_closed else None
+        # After a split view, no log verifies until the administrators have signed a new one.
+        if agent.replica.has_split_view and (exit_code := _sign_new_log(agent, options)) is not None:
+            save_settings(agent, screen)
+            return exit_code
+        _use_invitation(agent, screen, options, invitation, sent)
+    return _sign_new_log(agent, options)
+
+
+def _use_invitation(
+    agent: Agent, screen: Screen, options: Options, invitation: Invitation, sent: SentCode | None
+) -> None:
+    """Enroll if necessary, and save the invitation's address once the log and the codes have been checked."""
+    choice, is_unused = KeyOptions.of(options), not is_enrolled_by(agent.home, invitation)
+    if choice.passphrase_file is not None:
+        agent.settings = replace(agent.settings, passphrase_file=choice.passphrase_file)
+    enrolls = is_unused and needs_to_enroll(agent)
+    resets = is_unused and not enrolls and sent is not None
+    if choice.is_new and is_unused and not (resets or agent.is_air_gapped):
+        raise other_home_error(
+            agent.home,
+            "This agent already has keys, and only an invitation from an administrator can replace them",
+        )
+    if enrolls:
+        enroll(agent, invitation)
+    check_serves_own_log(agent)
+    if sent is not None:
+        check_any_code(sent.code, agent)
+    if options.code is not None:
+        check_any_code(options.code, agent, [proposal.policy for proposal in _find_new_logs(agent)])
+    if resets:
+        replace_lost_key(agent, invitation, choice, screen, yes=options.yes)
+    save_settings(agent, screen)
+    if enrolls or resets:
+        record_enrollment(agent, invitation)
 
 
 def _read_invitation(line: str | None) -> tuple[Invitation, SentCode | None]:
@@ -126,8 +212,7 @@ def _sign_new_log(agent: Agent, options: Options) -> int | None:
     An existing member receives another invitation when the operator has to start a new log.
     """
     state = agent.sync_if_possible()
-    proposed = open_proposals(agent.transport.get_pending(), agent)
-    new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
+    new_logs = _find_new_logs(agent)
     if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
         return None
     if len({proposal.policy.digest for proposal in new_logs}) > 1:
@@ -145,22 +230,9 @@ def _sign_new_log(agent: Agent, options: Options) -> int | None:
     )
 
 
-def _needs_to_enroll(agent: Agent) -> bool:
-    """Return whether an agent that has joined before must use its new invitation to enroll again.
-
-    The replica may be older than the policy that lists this agent, so the log is read first. Enrolling would
-    fail with an invitation to a new log, which only provides the coordinator's address.
-    """
-    if not _is_listed(agent, agent.state):
-        with suppress(QuorumsealError):  # The coordinator refuses an agent that it does not know.
-            agent.read_unconfirmed()
-    return not _is_listed(agent, agent.state)
-
-
-def _is_listed(agent: Agent, state: LogState) -> bool:
-    # Only the IDs are compared, because "key rotate" adds a second key before the policy lists it.
-    listed = keyring_of(state.policy).agents.get(agent.settings.name)
-    return listed is not None and listed.id == own_keys(agent)[-1].id
+def _find_new_logs(agent: Agent) -> list[Proposal]:
+    proposed = open_proposals(agent.transport.get_pending(), agent)
+    return [proposal for proposal in proposed if proposal.policy.log.origin != agent.state.policy.log.origin]
 
 
 def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
@@ -196,26 +268,23 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
     else:
         waiting_text = f"{agent.settings.organization} is waiting for {confirmation.waits_for}."
         screen.say(Severity.WAITING, waiting_text)
+        confirmation.draw_withdrawal()
         screen.command("To continue later:", agent.home.command("join"))
 
 
-def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bool) -> None:
-    settings, home, is_listed = agent.settings, agent.home, _is_listed(agent, state)
+def _report_joined(agent: Agent, state: LogState, screen: Screen, *, is_invited: bool, as_json: bool) -> None:
+    settings, home, unlisted = agent.settings, agent.home, find_unlisted_keys(agent)
+    reply = reply_of(settings.name, unlisted, state) if unlisted else None
     if as_json:
-        code = format_log_verification_code(state)
-        reply = (
-            None
-            if is_listed or settings.key is None
-            else str(reply_of(settings.name, own_keys(agent), state))
-        )
-        print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code, "reply": reply})
+        answer = {"done": True, "listed": is_listed(agent), "code": format_log_verification_code(state)}
+        print_json({**_own_json(agent, unlisted), **answer, "reply": str(reply) if reply else None})
     elif settings.key is None:
         screen.say(Severity.PROVED, f"You joined {settings.organization} with read-only access to its log.")
         screen.command("To verify the log:", home.command("audit check"))
-    elif is_listed:
+    elif reply is None:
         _draw_listed_signer(agent, state, screen)
     else:
-        _draw_unlisted_signer(agent, state, screen)
+        _draw_unlisted_signer(agent, state, screen, reply, is_invited=is_invited)
 
 
 def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
@@ -247,11 +316,16 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
         screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
 
 
-def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:
+def _draw_unlisted_signer(
+    agent: Agent, state: LogState, screen: Screen, reply: Reply, *, is_invited: bool
+) -> None:
     """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
     name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organization
-    screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your keys yet.")
-    draw_reply(screen, reply_of(name, own_keys(agent), state), state)
+    keys = "new key" if is_listed(agent) else "keys"
+    screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your {keys} yet.")
+    draw_reply(screen, reply, state)
+    if is_invited or is_listed(agent):  # An administrator's command is already waiting for the reply.
+        return
     if name not in keyring.signing:
         subcommand = f"edit --add {name}=ROLE"
     elif not keyring.signing[name]:
@@ -267,8 +341,8 @@ def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None
     screen.command(f"To propose the change, an administrator runs{hint}:", f"quorumseal policy {subcommand}")
 
 
-def _own_json(agent: Agent) -> dict[str, object]:
-    *signing, agent_key = map(fingerprint, own_keys(agent))
+def _own_json(agent: Agent, keys: tuple[Key, ...] | None = None) -> dict[str, object]:
+    *signing, agent_key = map(fingerprint, keys or own_keys(agent))
     return {
         "organization": agent.settings.organization,
         "name": agent.settings.name,

@@ -22,6 +22,7 @@ import re
 import time
 from collections.abc import Callable, Iterable
 from datetime import timedelta
+from itertools import chain
 from typing import Final
 
 from quorumseal.cli.prompts import confirm, is_confirmed
@@ -62,6 +63,7 @@ from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
+_MAX_REPEATED_NAMES: Final = 4
 _SENT_CODE: Final = (
     "The verification code matches the one that came with the invitation. That proves something only if the "
     "code came from a colleague, and not from the operator or the coordinator."
@@ -73,47 +75,82 @@ _CODE_OF_LOG: Final = re.compile(r"([0-9]{1,18}):?([0-9]{80})")
 class JoinConfirmation:
     """Confirms and pins the root of trust during one run of ``join``.
 
+    Args:
+        code: The verification code to check, if the user has one.
+        is_code_sent: Whether ``--code`` may have been pasted together with the invitation.
+        inviter: If the code was inside the invitation, the administrator that the invitation names.
+
     Attributes:
         awaited: The people who still have to join or sign.
-        waits_for: A phrase that describes what is pending, such as "alice and carol to join".
         first_code: The verification code of the proposed first policy, once this agent has found its own keys
             in that policy. A script compares it with the code that the other signers' agents report.
     """
 
     def __init__(
-        self, agent: Agent, screen: Screen, *, code: str | None, is_code_sent: bool, yes: bool
+        self,
+        agent: Agent,
+        screen: Screen,
+        *,
+        code: str | None,
+        is_code_sent: bool,
+        inviter: str | None,
+        yes: bool,
     ) -> None:
         self._agent, self._screen, self._code, self._yes = agent, screen, code, yes
-        self._is_code_sent = is_code_sent
+        self._is_code_sent, self._inviter = is_code_sent, inviter
         self._confirmed_file = str(agent.home.directory / "confirmed")
         self._shown: str | None = None
         self.awaited: tuple[str, ...] = ()
-        self.waits_for = ""
+        self._step = ""
+        self._reported: tuple[str, tuple[str, ...]] | None = None
         self.first_code: str | None = None
 
     def run(self, timeout_seconds: float) -> bool:
         """Poll until the organization exists, and then pin its root of trust. Return False on a timeout."""
-        until, pause, reported = time.monotonic() + timeout_seconds, _FIRST_PAUSE_SECONDS, ""
+        until, pause = time.monotonic() + timeout_seconds, _FIRST_PAUSE_SECONDS
         while (
             state := self._agent.read_unconfirmed() or self._advance_setup(waits=timeout_seconds > 0)
         ) is None:
             if time.monotonic() >= until:
                 return False
-            if self.waits_for != reported:
-                reported = self.waits_for
-                text = f"Waiting for {reported}. You can press Ctrl+C and run this command again later."
-                self._screen.say(Severity.WAITING, text)
+            self._report_progress()
             time.sleep(pause)
             pause = min(pause * 1.2, _MAX_PAUSE_SECONDS)
         self._pin(state)
         return True
+
+    @property
+    def waits_for(self) -> str:
+        """A phrase that describes what is pending, such as "alice and carol to join"."""
+        return f"{names_text(self.awaited)} to {self._step}" if self.awaited else "the coordinator"
+
+    def draw_withdrawal(self) -> None:
+        """Show how the setup can continue without a person who is away."""
+        if self.awaited:
+            # The coordinator supplies the names, so only a valid name may become part of a command.
+            is_known = len(self.awaited) == 1 and re.fullmatch("[a-z0-9][a-z0-9._-]*", self.awaited[0])
+            name = self.awaited[0] if is_known else "NAME"
+            label = f"To continue without {name if is_known else 'someone'}, run this on the coordinator:"
+            self._screen.command(label, f"quorumseal coordinator invite {name} --withdraw")
+
+    def _report_progress(self) -> None:
+        """Say whom the setup is waiting for, and afterward print one short line for each change."""
+        before, self._reported = self._reported, (self._step, self.awaited)
+        if before is None:
+            text = f"Waiting for {self.waits_for}. You can press Ctrl+C and run this command again later."
+            self._screen.say(Severity.WAITING, text)
+            self.draw_withdrawal()
+        elif before != self._reported and self.awaited:
+            many = f"{len(self.awaited)} people to {self._step}"
+            is_short = len(self.awaited) <= _MAX_REPEATED_NAMES
+            self._screen.say(Severity.WAITING, f"Waiting for {self.waits_for if is_short else many}.")
 
     def _advance_setup(self, *, waits: bool) -> LogState | None:
         """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""
         agent = self._agent
         pending = agent.transport.get_pending()
         if not pending.proposals:
-            self._wait_for(tuple(visible(name, limit=64) for name in pending.invited), "join")
+            self._step, self.awaited = "join", tuple(visible(name, limit=64) for name in pending.invited)
             return None
         # This check comes first because it limits the proposal's size, and thus the cost of all later steps.
         check_valid_successor(pending.proposals[0], None, MemoryStore())
@@ -122,12 +159,8 @@ class JoinConfirmation:
             signer.name == agent.settings.name for signer in proposal.policy.signers
         ):
             proposal = self._sign(proposal, waits=waits)
-        self._wait_for(awaited_signers(proposal, None), "sign")
+        self._step, self.awaited = "sign", awaited_signers(proposal, None)
         return None if self.awaited else agent.read_unconfirmed()
-
-    def _wait_for(self, names: tuple[str, ...], to: str) -> None:
-        self.awaited = names
-        self.waits_for = f"{names_text(names)} to {to}" if names else "the coordinator"
 
     def _sign(self, proposal: Proposal, *, waits: bool) -> Proposal:
         agent, settings, policy = self._agent, self._agent.settings, proposal.policy
@@ -212,18 +245,28 @@ class JoinConfirmation:
         if any(key.id not in state.blocked for key in other_keys):
             text = f"The policy lists keys for {name} that are not in this agent home directory."
             screen.say(Severity.WARNING, text, indent=GAP)
+        active = load_policy(self._agent.history, state.policy.digest).position
+        if self._inviter and self._code and not _is_code_of_log(self._code, self._agent.replica, active):
+            check_code_of_log(self._code, self._agent.replica, covering=0)
+            screen.say(Severity.FACT, "The policy has changed since the invitation was written.", indent=GAP)
+            self._code = self._inviter = None
         if self._code is None:
             heading = 'Call a colleague, and check that "quorumseal policy show" gives them this code.'
             draw_code(screen, heading, format_log_verification_code(state))
             screen.line('If the number before the colon differs, pass their code to "join --code".')
         else:
-            current = load_policy(self._agent.history, state.policy.digest)
-            check_code_of_log(self._code, self._agent.replica, covering=current.position)
+            check_code_of_log(self._code, self._agent.replica, covering=active)
         self._confirm(format_log_verification_code(state), signs=False)
 
     def _confirm(self, own_code: str, *, signs: bool, draw_all: Callable[[], None] | None = None) -> None:
-        if self._code is not None and self._is_code_sent:
-            # Whoever wrote the invitation could have added the code of an organization that they invented.
+        # Whoever wrote the invitation could have added the code of an organization that they invented.
+        if self._inviter is not None:
+            text = "The invitation's verification code matches, but anyone could have written the invitation."
+            self._screen.say(Severity.UNKNOWN, text, indent=GAP)
+            self._screen.line(
+                f"Did {self._inviter} send it to you personally? If not, or if you are unsure, cancel."
+            )
+        elif self._code is not None and self._is_code_sent:
             self._screen.say(Severity.UNKNOWN, _SENT_CODE, indent=GAP)
             draw_code(self._screen, "If it did not, call a colleague and compare this code.", own_code)
         elif self._code is not None:
@@ -238,7 +281,10 @@ class JoinConfirmation:
             confirm(yes=self._yes, show_change=draw_all, shows=_ALL)
         elif not self._yes and not is_confirmed("trust this organization", show_diff=draw_all, shows=_ALL):
             reason = "Canceled. Your agent does not trust this organization yet"
-            raise UserFacingError("prompt.declined", reason, "To finish joining, run the command again.")
+            next_step = "To compare the verification code with a colleague, and to finish joining, run:"
+            raise UserFacingError(
+                "prompt.declined", reason, next_step, command=self._agent.home.command("join")
+            )
 
 
 def check_code_of_policy(code: str, policy: Policy) -> None:
@@ -252,22 +298,27 @@ def check_code_of_log(code: str, replica: Replica, *, covering: int) -> None:
 
     The code may be for an earlier size of the log, but it must cover the entry at position ``covering``.
     """
+    if not _is_code_of_log(code, replica, covering):
+        next_step = (
+            'Ask a colleague for the complete code that "quorumseal policy show" prints now, and pass it to '
+            '"join --code". If that code does not match either, do not trust this coordinator.'
+        )
+        raise _mismatch("log", next_step)
+
+
+def _is_code_of_log(code: str, replica: Replica, covering: int) -> bool:
     if found := _CODE_OF_LOG.fullmatch(without_separators(code)):
         size = int(found[1])
         for log in replica.logs():
             is_within = max(covering - log.first, 0) < size <= log.size
             if is_within and "".join(digit_groups(replica.tree_at(log, size).root())) == found[2]:
-                return
-    next_step = (
-        'Ask a colleague for the complete code that "quorumseal policy show" prints now. If that code does'
-        " not match either, do not trust this coordinator."
-    )
-    raise _mismatch("log", next_step)
+                return True
+    return False
 
 
-def check_any_code(code: str, agent: Agent) -> None:
-    """Accept the code of any policy or log state, for an agent that repeats an earlier ``join`` command."""
-    if not _matches_any(code, (logged.policy for logged in all_policies(agent.history))):
+def check_any_code(code: str, agent: Agent, proposed: Iterable[Policy] = ()) -> None:
+    """Accept the code of any policy or log state, for an agent that has already pinned its root of trust."""
+    if not _matches_any(code, chain(proposed, (logged.policy for logged in all_policies(agent.history)))):
         check_code_of_log(code, agent.replica, covering=0)
 
 

@@ -89,7 +89,7 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
                 return False
         if is_anew := is_forgotten or (old is not None and old.policy.digest not in new.policy.lineage):
             if code is None:
-                raise _join_anew_error(home)
+                raise _join_anew_error(agent)
             check_code_of_log(code, restored, covering=load_policy(restored, new.policy.digest).position)
         losses = find_losses(_history_of(old, replica), _history_of(new, restored)) if old else []
         with home.running(next_step="Stop it, run this command again, and then start it again."):
@@ -159,7 +159,8 @@ def _new_keys_error(name: str) -> UserFacingError:
     return UserFacingError("log.behind", reason, next_step, command=f"quorumseal key block {name}")
 
 
-def _join_anew_error(home: AgentHome) -> UserFacingError:
+def _join_anew_error(agent: Agent) -> UserFacingError:
+    invitation = "" if agent.settings == agent.home.read_settings() else " -"  # Its address was not saved.
     return UserFacingError(
         "log.seal",
         "Nothing was changed, because the coordinator's log lacks a policy that your copy has, or entries "
@@ -167,5 +168,5 @@ def _join_anew_error(home: AgentHome) -> UserFacingError:
         "Former administrators may be attacking you, so call the current ones. If the recovery is genuine, "
         'join anew with the verification code from their "quorumseal policy show":',
         cause="anew",
-        command=home.command("join --code CODE"),
+        command=agent.home.command(f"join{invitation} --code CODE"),
     )

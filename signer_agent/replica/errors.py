@@ -114,7 +114,7 @@ def wrong_organization_error(organization: str) -> UserFacingError:
 def mismatched_replica_error(home: AgentHome) -> UserFacingError:
     """Return the error for a replica that does not match the pinned root of trust."""
     return _unusable_replica_error(
-        home, "does not belong to the organization in trust.json", "other_organization"
+        home, "does not belong to the organization in agent-trust.json", "other_organization"
     )
 
 

@@ -32,7 +32,7 @@ _PROJECT: Final = Path(__file__).parents[2]
 _SAVED_FILES: Final = {
     "consumer": ("consumer", "*"),
     "coordinator": (f"{OPERATOR}/quorumseal-coordinator", "*.toml coordinator.db high-water-mark"),
-    "home": ("carol/.quorumseal", "agent.toml trust.json replica.sqlite* cosigned"),
+    "home": ("carol/.quorumseal", "agent.toml agent-trust.json replica.sqlite* cosigned"),
 }
 
 
@@ -83,7 +83,7 @@ def _create_organization(team: ProcessOrg) -> None:
     for name in invitations:
         write_agent_keys(team.computer(name) / ".quorumseal", name)
     team.join_initial_signers(invitations, "--key .quorumseal/signing.key")
-    team.copy_to("consumer", team.computer("alice") / ".quorumseal/trust.json")
+    team.copy_trust("consumer", by="alice")
 
 
 def _release(team: ProcessOrg) -> None:

@@ -42,7 +42,8 @@ def test_a_file_in_a_newer_format_recommends_upgrading_from_the_original_source(
 
 
 @pytest.mark.parametrize(
-    ("name", "old", "new"), [("agent.toml", "name =", "later = true\nname ="), ("trust.json", "/v1", "/v2")]
+    ("name", "old", "new"),
+    [("agent.toml", "name =", "later = true\nname ="), ("agent-trust.json", "/v1", "/v2")],
 )
 def test_an_agent_home_from_a_newer_version_is_refused_and_left_unchanged(
     name: str, old: str, new: str, home: Path, capsys: pytest.CaptureFixture[str]

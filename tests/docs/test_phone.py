@@ -96,7 +96,7 @@ def test_the_guide_to_timestamps_ends_with_a_verified_timestamp(team: ProcessOrg
         # Unlike rglob, os.walk ignores a draft directory that disappears during the search.
         eventually(lambda: any("commit.tsr" in files for _, _, files in os.walk(data)))
         guide.run("alice", "quorumseal fetch")
-    shutil.copy(alice / ".quorumseal/trust.json", alice)
+    shutil.copy(alice / ".quorumseal/agent-trust.json", alice / "trust.json")
     guide.run("alice", "quorumseal verify")
     guide.run("alice", "openssl")
     guide.check_all_ran()

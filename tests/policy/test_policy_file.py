@@ -115,7 +115,7 @@ def test_administrators_default_to_all_people_with_keys() -> None:
             "only 5 of the witnesses would have keys, so no release",
         ),
         ('requesters = ["managers"]', "requesters = []", "No one could request a release"),
-        ("{ everyone = 2 }", "{ everyone = 6 }", "Too few signers could approve a revocation"),
+        ("{ everyone = 2 }", "{ everyone = 7 }", "Too few signers could approve a revocation"),
         (
             "{ everyone = 2 }",
             "{ managers = 2 }\nrequesters = ['managers']",

@@ -50,7 +50,7 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
         team.create_organization()
         vault_home = team.computer("vault") / ".quorumseal"
         vault_home.mkdir()
-        for file in "agent.toml", "trust.json", "signing.key":
+        for file in "agent.toml", "agent-trust.json", "signing.key":
             shutil.copy(team.computer("carol") / ".quorumseal" / file, vault_home)
         created = [team.run("vault", "key offline carol.key --no-passphrase --json").json]
         for name in "alice", "bob":

@@ -33,7 +33,7 @@ def join_all(team: ProcessOrg, invitations: dict[str, str], options: dict[str, s
     team.serve()
     keys = {name: f"{options.get(name, '')} --no-passphrase" for name in invitations}
     screens = {name: result.text for name, result in team.join_initial_signers(invitations, keys).items()}
-    team.copy_to("consumer", team.computer("alice") / ".quorumseal/trust.json")
+    team.copy_trust("consumer", by="alice")
     return screens
 
 

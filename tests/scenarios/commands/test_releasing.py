@@ -21,7 +21,7 @@ def acme(team: ProcessOrg, database_url: str) -> ProcessOrg:
     "database_url", [pytest.param("sqlite", marks=pytest.mark.unforked), "postgresql"], indirect=True
 )
 def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessOrg) -> None:
-    trusted = {(acme.computer(name) / ".quorumseal" / "trust.json").read_bytes() for name in THREE}
+    trusted = {(acme.computer(name) / ".quorumseal" / "agent-trust.json").read_bytes() for name in THREE}
     assert len(trusted) == 1
 
     # D4: all three approve, so the requester counts; and two are not enough.

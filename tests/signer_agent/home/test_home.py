@@ -58,7 +58,7 @@ def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path
         ({"agent.toml": SHORTEST + "#" * (1 << 20)}, "usage.settings"),
         ({"agent.toml": SHORTEST.replace("alice", "Alice")}, "usage.settings"),
         ({"agent.toml": SHORTEST + 'key = "a\\u0000"'}, "usage.settings"),
-        ({"agent.toml": SHORTEST, "trust.json": "{}"}, "home.damaged trust_file"),
+        ({"agent.toml": SHORTEST, "agent-trust.json": "{}"}, "home.damaged trust_file"),
         ({"agent.toml": SHORTEST}, None),
     ],
 )

@@ -31,7 +31,7 @@ THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
 class InitialSigner:
     def __init__(self, directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
         self.directory, self.capsys, self.screen = directory, capsys, ""
-        self.trust_file, self.out = directory / "home" / "trust.json", directory / "out"
+        self.trust_file, self.out = directory / "home" / "agent-trust.json", directory / "out"
         assert self.join([], LINE, "--new-key", "--no-passphrase", "--yes") == 0
         [item] = read_transfer_file(str(self.out))
         assert isinstance(item, SignedItem)

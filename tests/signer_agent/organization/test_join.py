@@ -37,6 +37,7 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
     assert team.run("thief", f"join {lines['alice']} {PLAIN}", exit_code=3).code == "invitation.used"
     assert team.run("bob", f"join {lines['bob']} --yes", exit_code=2).code == "usage.no_terminal"
     assert team.run("bob", f"join {lines['bob']} --key {own} --yes", exit_code=3).code == "key.taken"
+    assert not [*team.computer("thief").iterdir(), *team.computer("bob").glob(".quorumseal/*")]
     (team.computer("bob") / "secret").write_text("correct horse\n")
     (team.computer("bob") / "secret").chmod(0o600)
     (team.computer("bob") / "line").write_text(f"  {lines['bob']}\n")
@@ -81,7 +82,7 @@ def test_an_unattended_join_does_not_trust_an_invented_organization_behind_a_tun
     team.create_organization(options=kind)  # The attacker has every key, and serves it on loopback.
     invitation = team.run(OPERATOR, "coordinator invite victim --json").json["invitation"]
     joined = team.run("victim", f"join {invitation} {PLAIN} --no-wait --json", exit_code=None)
-    assert not (team.computer("victim") / ".quorumseal/trust.json").exists()
+    assert not (team.computer("victim") / ".quorumseal/agent-trust.json").exists()
     assert (joined.exit, joined.json["code"]) == (3, "join.code")
 
 
@@ -196,9 +197,10 @@ def test_a_member_signs_a_restored_log_only_once_it_has_all_entries_from_their_r
         "invitations"
     ]
     team.serve("next")
+    pinned = (certificate := team.computer("bob") / ".quorumseal/coordinator.pem").read_bytes()
     refused = team.run("bob", f"join {lines['bob']} --yes", exit_code=3)
     assert refused.text.endswith("your log export: quorumseal fetch --log log.transfer")
-    assert team.run("bob", "policy sign --yes", exit_code=3).text.endswith("to decide: quorumseal join")
+    assert certificate.read_bytes() == pinned
     team.run("bob", "fetch --log log.transfer")
     team.copy_to("next", team.computer("bob") / "log.transfer")
     team.stop("next")

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The part of ``join`` that uses an invitation in an agent that already trusts an organization.
+
+Such an invitation gives the coordinator's new address, enrolls the keys again, or lets the owner replace a
+signing key whose passphrase is lost. Anyone can write an invitation, and a false address would cut the agent
+off from its organization. The agent therefore tries the invitation's address and certificate without saving
+them, and saves them only after that server has served a log that verifies and contains the whole replica.
+"""
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.key_loader import unlock_key
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.record.severity import Severity
+from quorumseal.rpc.invitations import Invitation
+from quorumseal.terminal.screen import Screen
+from signer_agent.agent import Agent
+from signer_agent.organization.enrollment import (
+    enroll,
+    other_home_error,
+    own_keys,
+    save_certificate,
+    undoing_refused_enrollment,
+)
+from signer_agent.organization.key_selection import KeyOptions, choose_key, find_key
+from signer_agent.replica.errors import explain
+
+
+@contextmanager
+def trying_address(agent: Agent, invitation: Invitation | None) -> Iterator[None]:
+    """Make an agent that has not connected yet use the invitation's address, without changing its files."""
+    if invitation is None or agent.is_air_gapped:
+        yield
+        return
+    from quorumseal.rpc.grpc_client import fetch_certificate
+
+    with TemporaryDirectory() as directory:
+        fetched = fetch_certificate(invitation.address, invitation.fingerprint)
+        certificate = save_certificate(Path(directory), fetched)
+        agent.settings = replace(agent.settings, coordinator=invitation.address, certificate=certificate)
+        yield
+
+
+def check_serves_own_log(agent: Agent) -> None:
+    """Fail unless the server's log verifies, has the pinned root of trust, and contains the whole replica."""
+    try:
+        if agent.read_unconfirmed() is not None:
+            return
+    except QuorumsealError as unexplained:
+        if unexplained.code != "caller.unknown":
+            error = explain(unexplained, agent.home.option)
+            error.lead = "Your agent's settings were not changed"
+            raise error from None
+    raise other_home_error(
+        agent.home,
+        f"The coordinator at {agent.settings.coordinator} does not know your agent. The invitation is for "
+        f"another organization named {agent.settings.organization}, or you were removed",
+    )
+
+
+def save_settings(agent: Agent, screen: Screen) -> None:
+    """Save the settings that the agent has tried, and say so if the coordinator's address has changed."""
+    home, tried = agent.home, agent.settings
+    saved = home.read_settings()
+    if tried.certificate != saved.certificate:
+        tried = replace(tried, certificate=save_certificate(home.directory, tried.read_certificate()))
+    home.write_settings(tried)
+    agent.settings = tried
+    if tried.coordinator != saved.coordinator:
+        screen.say(Severity.FACT, f"Your agent now uses the coordinator at {tried.coordinator}.")
+
+
+def is_listed(agent: Agent) -> bool:
+    """Return whether the policy in the replica lists this agent."""
+    # Only the IDs are compared, because "key rotate" adds a second key before the policy lists it.
+    listed = keyring_of(agent.state.policy).agents.get(agent.settings.name)
+    return listed is not None and listed.id == agent.agent_key.public.id
+
+
+def needs_to_enroll(agent: Agent) -> bool:
+    """Return whether an agent that has joined before must use its new invitation to enroll again.
+
+    The replica may be older than the policy that lists this agent, so the log is read first. Enrolling would
+    fail with an invitation to a new log, which only provides the coordinator's address.
+    """
+    with suppress(QuorumsealError):  # The coordinator refuses an agent that it does not know.
+        agent.read_unconfirmed()
+    return agent.replica.state is None or not is_listed(agent)
+
+
+def find_unlisted_keys(agent: Agent) -> tuple[Key, ...] | None:
+    """Return the signing key and the agent key if the administrators still have to add either of them."""
+    settings = agent.settings
+    new = find_key(settings.next_key) if settings.next_key else None
+    if new is not None and new not in keyring_of(agent.state.policy).keys_of(settings.name):
+        return new, Key.of(agent.agent_key.public)
+    return None if settings.key is None or is_listed(agent) else own_keys(agent)
+
+
+def replace_lost_key(
+    agent: Agent, invitation: Invitation, choice: KeyOptions, screen: Screen, *, yes: bool
+) -> None:
+    """Enroll a new signing key with the same agent key. The old key stays in use until the policy changes."""
+    from quorumseal.rpc.grpc_client import fetch_needs_signing_key
+
+    settings = agent.settings
+    file = agent.home.directory / f"signing-{invitation.key.public.id[-8:]}.key"
+    # This finds an expired invitation before the prompts. An interrupted run may have used it already.
+    if not (agent.is_air_gapped or os.path.lexists(file)):
+        fetch_needs_signing_key(invitation, settings.read_certificate())
+    screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
+    with undoing_refused_enrollment(agent.home, invitation, f"{file.name} *.second.key"):
+        choice = replace(choice, is_new=True, passphrase_file=settings.passphrase_file)
+        chosen = choose_key(choice, file, screen, yes=yes)
+        enroll(agent, invitation, chosen.made or unlock_key(chosen.source, settings.passphrase_file))
+    listed = keyring_of(agent.state.policy).keys_of(settings.name)
+    has_taken_over = settings.next_key is not None and find_key(settings.next_key) in listed
+    current = settings.next_key if has_taken_over else settings.key
+    agent.settings = replace(settings, key=current, next_key=chosen.source)

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Invitations, replies, and failed attempts to join, with real processes and a real coordinator."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.rpc.invitations import read_invitation
+from tests.harness.process_org import NEW_KEY, OPERATOR, ProcessOrg, open_process_org
+
+pytestmark = pytest.mark.slow
+
+
+def invite(team: ProcessOrg, name: str, by: str = "alice") -> str:
+    """Return an invitation with the name and the verification code of the member ``by``."""
+    invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
+    code = team.run(by, "policy show --json").json["code"]
+    return f"{invitation}/{by}/{code.replace(': ', ':').replace(' ', '-')}"
+
+
+def files_of(team: ProcessOrg, name: str) -> dict[str, bytes]:
+    """Return the files in an agent home directory, except the replica, which any command may rewrite."""
+    files = (file for file in (team.computer(name) / ".quorumseal").iterdir() if file.is_file())
+    return {file.name: file.read_bytes() for file in files if not file.name.startswith("replica.")}
+
+
+def test_invitations_from_elsewhere_are_explained_and_change_nothing(
+    team: ProcessOrg, tmp_path: Path
+) -> None:
+    team.create_organization().run("alice", "list")
+    before = files_of(team, "alice")
+    (tmp_path / "other").mkdir()
+    with open_process_org(tmp_path / "other") as other:
+        plan = f"--product widget --signer alice=a --signer bob=b --address {other.address}"
+        created = other.run(OPERATOR, f"coordinator init acme {plan} --listen {other.address} --json")
+        line = created.json["invitations"]["alice"]
+        other.serve()
+        for text, explanation in (
+            (line, "another organization named acme"),
+            (line.replace("@acme@", "@globex@"), "The invitation is for alice at globex"),
+        ):
+            refused = team.run("alice", f"join {text} --yes", exit_code=2).text
+            assert explanation in refused
+            assert refused.endswith(".quorumseal-2")
+        unreachable = replace(read_invitation(line), address="127.0.0.1:1")
+        assert (
+            team.run("alice", f"join {unreachable} --yes", exit_code=None).code == "coordinator.unreachable"
+        )
+        assert files_of(team, "alice") == before
+        team.run(
+            "alice", f"join {line} {NEW_KEY} --yes --no-wait --home .quorumseal-2"
+        )  # It is still unused.
+    team.release("1.0")
+
+
+def test_a_newcomer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(team: ProcessOrg) -> None:
+    line = invite(team.create_organization(), "dave")
+    assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
+    false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"
+    assert team.run("dave", f"join {false}", exit_code=3).code == "join.code"
+    joined = team.confirm("dave", f"join {line} --no-at-login")
+    assert "Did alice send it to you personally?" in joined.text
+    assert "Call a colleague" not in joined.text
+    assert joined.reply.startswith("dave/")
+
+
+def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg) -> None:
+    line = invite(team.create_organization(), "dave")
+    team.run("alice", "policy edit --add-product gadget --yes")
+    team.sign_proposal("bob")
+    shown = team.run("dave", f"join {line} {NEW_KEY}", exit_code=2).text
+    assert ("Call a colleague" in shown, "Did alice" in shown) == (True, False)
+
+
+def test_a_refused_reset_changes_nothing(team: ProcessOrg) -> None:
+    line = invite(team.create_organization(), "bob")
+    team.run("bob", "list")
+    before, taken = files_of(team, "bob"), team.computer("alice") / ".quorumseal/signing.key"
+    assert team.run("bob", f"join {line} --key {taken} --yes", exit_code=3).code == "key.taken"
+    false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"
+    assert team.run("bob", f"join {false} {NEW_KEY} --yes", exit_code=3).code == "join.code"
+    team.run(OPERATOR, "coordinator invite bob --withdraw")
+    assert team.run("bob", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "invitation.expired"
+    assert files_of(team, "bob") == before
+
+
+def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: ProcessOrg) -> None:
+    line = invite(team.create_organization(), "bob")
+    old = team.run("bob", "join --json").json
+    new = team.run("bob", f"join {line} {NEW_KEY} --yes --json").json
+    assert (new["agent_key"], new["reply"].split("/")[1]) == (old["agent_key"], new["key"])
+    assert new["key"] != old["key"]
+    assert team.run("bob", f"join {line} {NEW_KEY} --yes --json").json["key"] == new["key"]
+    team.release("1.0")
+    team.run("alice", f"policy edit --add bob --key {new['reply']} --yes")
+    team.sign_proposal("carol")
+    (team.computer("bob") / ".quorumseal/signing.key").unlink()
+    team.release("1.1")
+    assert team.run("bob", "join --json").json["reply"] is None
+
+
+def test_the_setup_continues_without_someone_who_is_away(team: ProcessOrg) -> None:
+    people = " ".join(f"--signer {name}=engineering" for name in ("alice", "bob", "carol", "dave"))
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run(OPERATOR, f"coordinator init acme --product widget {people} {place} --json").json
+    present = {name: line for name, line in lines["invitations"].items() if name != "alice"}
+    team.serve()
+    for name, line in present.items():
+        waiting = team.run(name, f"join {line} {NEW_KEY} --yes --no-wait").text
+    assert "acme is waiting for alice to join." in waiting
+    assert "quorumseal coordinator invite alice --withdraw" in waiting
+    team.run(OPERATOR, "coordinator invite alice --withdraw")
+    team.stop()  # A restart reads policy.toml again.
+    team.serve()
+    team.join_initial_signers(present, "")
+    signers = team.run("bob", "policy show --json").json["policy"]["signers"]
+    assert [signer["name"] for signer in signers if not signer["keys"]] == ["alice"]
+    late = team.run("alice", f"join {lines['invitations']['alice']} {NEW_KEY} --yes", exit_code=3)
+    assert late.code == "invitation.expired"
+
+
+def test_the_setup_cannot_continue_with_one_person(team: ProcessOrg) -> None:
+    plan = f"--product widget --signer alice=a --signer bob=b --address {team.address}"
+    lines = team.run(OPERATOR, f"coordinator init acme {plan} --listen {team.address} --json").json
+    refused = team.run(OPERATOR, "coordinator invite bob --withdraw", exit_code=None)
+    assert "the setup cannot continue without bob" in refused.text
+    team.serve()
+    joined = team.run("bob", f"join {lines['invitations']['bob']} {NEW_KEY} --yes --no-wait --json")
+    assert joined.json["awaited"] == ["alice"]
