@@ -12,7 +12,7 @@ import pytest
 
 import quorumseal
 from quorumseal.kernel.trust_file import TrustFile, read_trust
-from quorumseal.verification.result import VerificationResult
+from quorumseal.verification.result import Verified
 from signer_agent.home.home import _SERVICE_TABLES, _SETTING_KEYS, AgentHome, TargetCommands
 from tests.docs.guide import DOCS
 
@@ -61,7 +61,7 @@ def test_every_field_of_a_trust_file_is_documented() -> None:
 def test_the_python_reference_matches_the_function() -> None:
     parameters = inspect.signature(quorumseal.verify).parameters
     assert first_column(section("python.md", "Parameters")) == set(parameters)
-    assert first_column(section("python.md", "Result")) <= set(dir(VerificationResult))
+    assert first_column(section("python.md", "Result")) == set(Verified.__annotations__)
 
 
 def code_expressions(tree: ast.AST) -> Iterator[ast.expr]:
