@@ -7,6 +7,7 @@ import pytest
 
 from tests.harness.fake_clock import skip_time
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -84,6 +85,10 @@ def test_a_request_expires_at_its_timeout_unless_it_was_extended(acme: ProcessOr
     )
     assert "expired" in acme.run("bob", "approve widget@1.1 --yes", exit_code=3).text
     assert "expired" in acme.run("alice", "extend widget@1.1 --deadline 12h --yes", exit_code=3).text
+    eventually(lambda: "The request expired" in acme.run("alice", "show widget@1.1", exit_code=None).text)
+    acme.run("alice", "request widget@1.1 --yes")
+    (acme.computer("bob") / "widget-1.1.tar.gz").unlink()
+    acme.run("bob", "approve widget@1.1 --yes")  # Without the coordinator's copy, there would be a warning.
     for name in ("bob", "carol"):
         acme.run(name, "approve widget@1.0 --yes")
     acme.publish("widget@1.0")

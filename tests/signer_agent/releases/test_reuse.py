@@ -4,8 +4,9 @@
 import pytest
 
 from quorumseal.kernel.statements import Request
+from quorumseal.statements.notes import RequestNotes
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, rule, subject
+from tests.harness.documents import ARTIFACT, MINUTE, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.signer_agent.releases.harness import revoke_dan
 
@@ -30,6 +31,11 @@ def test_a_reused_request_has_the_same_files_but_no_approvals_and_uploads_nothin
     new = people.ceremony_states()[-1]
     assert (new.ending, new.request.artifacts, new.decisions) == (None, (subject(),), ())
     assert "upload" not in people.link.calls
+
+
+def test_a_request_is_not_repeated_until_the_coordinator_has_logged_its_expiry(people: CliOrg) -> None:
+    people.org.submit_request("rita", notes=RequestNotes(deadline=people.org.now + 2 * MINUTE).to_json())
+    assert "has not logged that yet" in people.refused("rita", f"{AGAIN} --yes").text
 
 
 @COUNTS
