@@ -51,7 +51,8 @@ def test_a_publisher_gets_an_invitation_and_a_target(
     assert invitations.keys() == {"alice", "bob", "publisher"}
     policy = read_toml(team, "policy.toml")
     (target,) = policy["targets"].values()
-    assert target == {"product": "widget", "files": files, "location": package, "publisher": "publisher"}
+    delivery = {"publisher": "publisher", "break_glass": True}
+    assert target == {"product": "widget", "files": files, "location": package, **delivery}
     assert policy["witnesses"]["members"] == ["alice", "bob", "publisher"]
 
 
