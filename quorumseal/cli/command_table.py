@@ -67,7 +67,7 @@ COMMANDS: Final = {
 
     "request": Command(f"{_REQUESTS}.request_command", "Request approval for a release"),
     "extend": Command(f"{_REQUESTS}.extend_command", "Extend a request's deadline"),
-    "cancel": Command(f"{_REQUESTS}.cancel_command", "Cancel your request"),
+    "cancel": Command(f"{_REQUESTS}.cancel_command", "Cancel a request"),
     "remind": Command(f"{_REQUESTS}.remind_command", "Remind approvers who have not responded"),
     "revoke": Command(f"{_REQUESTS}.revoke_command", "Request the revocation of a release"),
     "break-glass": Command(f"{_REQUESTS}.break_glass_command", "Request a temporary emergency release"),

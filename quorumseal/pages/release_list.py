@@ -41,6 +41,7 @@ _BREAK_GLASS: Final = Badge("glass", "Break-glass")
 _PENDING_ACTION_TEXTS: Final = {
     PendingAction.REPORT: "to submit the incident report",
     PendingAction.RATIFY: "to request ratification",
+    PendingAction.ESCALATE_AGAIN: "to request the emergency release again",
     PendingAction.PUBLISH: "to publish it",
     PendingAction.REQUEST_AGAIN: "to request approval again",
     PendingAction.RESUME: "to resume the request",

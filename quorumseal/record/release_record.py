@@ -73,6 +73,7 @@ class PendingAction(StrEnum):
     RATIFY = "ratify"
     PUBLISH = "publish"
     REQUEST_AGAIN = "request-again"
+    ESCALATE_AGAIN = "escalate-again"
     RESUME = "resume"
     RERUN_JOB = "rerun-job"
     WITNESS = "witness"
@@ -129,6 +130,17 @@ class ReleaseRecord(Frozen):
     def is_stopped(self) -> bool:
         """Whether the release is revoked or on hold, in which case users must be told not to use it."""
         return self.verdict.state in (ReleaseState.HELD, ReleaseState.REVOKED)
+
+    @property
+    def open_requests(self) -> list[RequestRecord]:
+        """The open requests as people see them. An emergency stands for its regular request too."""
+        still_open = [request for request in self.requests if request.is_open]
+        partners = {request.escalates: request for request in reversed(still_open) if request.escalates}
+        return [
+            own
+            for own in still_open
+            if own.digest not in partners and partners.get(own.escalates or "", own) is own
+        ]
 
     def request(self, digest: str) -> RequestRecord:
         """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
@@ -361,6 +373,10 @@ def _steps_after_policy_change(
     history: LogHistory,
     at: datetime,
 ) -> Iterator[NextStep]:
+    for last in [request for request in requests if request.action is Action.BREAK_GLASS][-1:]:
+        is_released = any(own.action.releases and own.end_reason is EndReason.COMMITTED for own in requests)
+        if last.is_interrupted and at < last.deadline and not is_released:
+            yield NextStep(_people_with_usable_keys([last.requester], state), PendingAction.ESCALATE_AGAIN)
     for request, ceremony in zip(requests, ceremonies, strict=True):
         if is_resumable(ceremony, ceremonies, state, at=at):
             if is_from_job(ceremony):

@@ -15,7 +15,7 @@ from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
-from quorumseal.replay.escalation import escalates
+from quorumseal.replay.escalation import find_partner
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.deadlines import commit_cutoff, commits_at
@@ -194,13 +194,12 @@ def record_requests(
         else:
             tally, invited = count(ceremony, ceremony.policy, void), {}
         is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
+        partner = find_partner(ceremony_state, ceremonies) if request.action is Action.BREAK_GLASS else None
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
             ratifies=_ratifies(ceremony_state, ceremonies),
-            escalates=next(
-                (own.request.digest for own in ceremonies if escalates(request, own.request)), None
-            ),
+            escalates=partner.request.digest if partner else None,
             will_publish=is_open_emergency and None in predict_emergency(request, state).values(),
             requester=request.on_behalf_of or request.signer,
             machine_signer=request.signer if request.on_behalf_of else None,

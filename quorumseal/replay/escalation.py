@@ -13,7 +13,7 @@ merely expires, or a policy change interrupts it, the emergency goes on.
 The note is read even if the other notes are unreadable, so that all versions accept the same logs.
 """
 
-from collections.abc import Set
+from collections.abc import Sequence, Set
 
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
@@ -51,6 +51,20 @@ def find_regular(request: Request, history: LogHistory) -> CeremonyState | None:
     return next((ceremony for ceremony in ceremonies if escalates(request, ceremony.request)), None)
 
 
+def find_partner(emergency: CeremonyState, ceremonies: Sequence[CeremonyState]) -> CeremonyState | None:
+    """Return the regular request that people see as one release with an emergency, if there is one.
+
+    That is the request which the emergency escalates. If an open emergency has no open request of that kind,
+    it is a later request for the same files. Only screens use this function, and no rule does.
+    """
+    request, position = emergency.request, emergency.chain[0].position
+    linked = next((regular for regular in ceremonies if escalates(request, regular.request)), None)
+    if emergency.ending or (linked and not linked.ending):
+        return linked
+    later = (regular for regular in ceremonies if not regular.ending and regular.chain[0].position > position)
+    return next((regular for regular in later if can_escalate(request, regular.request)), linked)
+
+
 def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -> bool:
     """Return whether a request is an emergency that must not take effect, or has an invalid link.
 
@@ -74,7 +88,7 @@ def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -
         and {*ceremony.request.artifacts} == {*request.artifacts}
     )
     tallies = (count(ceremony.ceremony, ceremony.policy) for ceremony in continuations)
-    is_stopped = any(tally.canceled_by or tally.vetoed_by for tally in tallies)
+    is_stopped = any(tally.canceled_by or tally.vetoed_by or not tally.request_is_valid for tally in tallies)
     return is_stopped or bool(requester_keys(regular.ceremony) & distrusted)
 
 

@@ -70,10 +70,10 @@ def check_quota(product: str, state: LogState, history: LogHistory, *, at: datet
     require(len(recent) < limit, "break_glass.quota", product=product, limit=limit)
 
 
-def check_link(request: Request, history: LogHistory) -> None:
+def check_link(request: Request, state: LogState, history: LogHistory) -> None:
     """Refuse a request with the note ``escalates``, unless it escalates an open regular request."""
     regular = find_regular(request, history)
-    is_valid = regular is not None and regular.ending is None
+    is_valid = regular and not regular.ending and not is_called_off(request, history, state.distrusted)
     require(
         is_valid or not has_link(request), "request.mismatch", cause="link", release=release_name(request)
     )

@@ -17,7 +17,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC
 from typing import Final
 
-from quorumseal.kernel.policy import Action
 from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.finding_types import (
@@ -111,8 +110,8 @@ def draw_review(
     """
     reviewed, own = record.request(request), arrange_findings(found)
     screen.say(*request_line(record, reviewed, viewer))
-    if request != record.main_request or record.verdict.state is not ReleaseState.WAITING:
-        screen.say(*verdict_line(record, viewer))
+    if (verdict := verdict_line(record, viewer)) != request_line(record, reviewed, viewer):
+        screen.say(*verdict)
     seen = set(map(as_unverified_claim, own))
     # A colleague's finding can be about an earlier request for the same files, and name someone else.
     is_proved = any(finding.code == JOB_PROVED for finding in own)
@@ -176,10 +175,12 @@ def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
 
 
 def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
-    for request in record.requests:
-        if request.is_open and (
-            request.digest != record.main_request or record.verdict.state is not ReleaseState.WAITING
-        ):
+    """Draw the open requests that the verdict does not describe. In a list, it covers the ratification."""
+    main = record.request(record.main_request)
+    for request in record.open_requests:
+        is_main = request is main or (request.escalates is not None and request.escalates == main.escalates)
+        is_described = is_main and record.verdict.state is ReleaseState.WAITING
+        if not is_described and not (indent and request.ratifies and record.verdict.ratify_by):
             screen.say(*request_line(record, request, viewer), indent=indent)
 
 
@@ -277,11 +278,6 @@ def exceptions_of(request: RequestRecord) -> Iterator[str]:
 def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
     for exception in exceptions_of(request):
         screen.say(Severity.WARNING, exception)
-    if request.action is Action.BREAK_GLASS and request.is_open and request.duration:
-        duration = duration_text(request.duration)
-        screen.say(
-            Severity.WARNING, f"A break-glass release bypasses the regular rule, and is valid for {duration}."
-        )
 
 
 def _draw_request_contents(

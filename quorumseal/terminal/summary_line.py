@@ -60,6 +60,8 @@ _ONCE_WITNESSED: Final = "as soon as a witness cosigns the log"
 
 def verdict_line(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]:
     """Return the severity of a release's status, and a description of the status in complete sentences."""
+    if record.verdict.state is ReleaseState.WAITING and record.verdict.break_glass:
+        return request_line(record, record.request(record.main_request), viewer)
     severity, predicate = verdict_phrase(record, viewer, brief=False)
     return severity, f"{record.product} {record.version} {predicate}."
 
@@ -83,7 +85,11 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
         case ReleaseState.NEEDS_WITNESS:
             return Severity.WAITING, f"is approved. Its bundle will be ready {_ONCE_WITNESSED}"
         case ReleaseState.APPROVED if verdict.break_glass:
-            return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}"
+            ratifying = (own for own in record.requests if brief and own.ratifies and own.pending_approvers)
+            waiting = next(
+                (f"; {missing_text(own, viewer, limit=4)[3:]} to ratify it" for own in ratifying), ""
+            )
+            return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{waiting}"
         case ReleaseState.APPROVED if any(
             request.is_open and not request.action.releases for request in record.requests
         ):
@@ -119,6 +125,8 @@ def _stopped_text(record: ReleaseRecord, main: RequestRecord, until: str) -> tup
 def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) -> tuple[Severity, str]:
     """Describe the status of a single request for a release, such as a pending revocation."""
     name = f"{record.product} {record.version}"
+    if request.is_open and request.action is Action.BREAK_GLASS:
+        return Severity.WARNING, f"Emergency: {name} {_waiting_text(record, request, viewer, brief=False)}."
     if request.action is not Action.RELEASE or request.ratifies:
         name = f"The {request.noun} {'on' if request.action is Action.HOLD else 'of'} {name}"
     if request.is_open:
@@ -143,6 +151,8 @@ def _ended_text(request: RequestRecord) -> str:
 
 
 def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:
+    if request.veto_deadline is not None and request.will_publish:
+        return f"will be published on {time_text(request.veto_deadline)} unless someone vetoes it"
     if request.veto_deadline is not None:
         outcome = f". If no one vetoes it, its bundle will be ready after that time, {_ONCE_WITNESSED}"
         return f"can be vetoed until {time_text(request.veto_deadline)}{'' if brief else outcome}"
@@ -152,7 +162,10 @@ def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer,
     deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
     if not request.pending_approvers:
         return f"is still open, but no one is left who can approve it{deadline}"
-    return missing_text(request, viewer, limit=4) + deadline
+    missing = missing_text(request, viewer, limit=4)
+    if request.action is Action.BREAK_GLASS:
+        return f"needs approval now; {missing[3:]}" if brief else f"needs approval now. It {missing}"
+    return missing + deadline
 
 
 def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
@@ -185,11 +198,10 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
     The viewer is allowed to run each command, unless its label says that someone else must run it.
     """
     release = f"{record.product}@{record.version}"
-    several = sum(request.is_open for request in record.requests) > 1
     commands: list[tuple[str, str]] = []
     for step in sorted(record.next_steps, key=lambda step: viewer.name in step.signers):
-        is_ambiguous = several and step.action is not PendingAction.REPORT
-        which = f" --request {step.request[7:19]}" if step.request and is_ambiguous else ""
+        request = record.request(step.request) if step.request else None
+        which = selector_text(record, request) if request else ""
         if step.action in (PendingAction.RESUME, PendingAction.RENEW):
             commands += _commands_after_policy_change(step, viewer)
             continue
@@ -201,13 +213,23 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             label = f"To get it ratified, ask {names_text(step.signers, 'or', limit=4)} to run:"
             commands.append((label, f"quorumseal request {release}"))
             continue
-        if _needs_others_to_stop_release(step, record, viewer):
-            label = f"Call {names_text(step.signers, 'or', limit=3)} and ask them to run:"
-            commands.append((label, f"quorumseal approve {release}{which}"))
-            continue
+        if request and step.action is PendingAction.DECIDE:
+            command = f"quorumseal approve {release}{which}"
+            if not request.action.releases:
+                command = f"quorumseal {request.action} {release} --reason TEXT"
+            if viewer.name in step.signers:
+                verb = "ratify it" if request.ratifies else "approve it"
+                commands.append((f"To review and {verb}:", command + viewer.options))
+                continue
+            if urgent := _find_urgent_label(request):
+                commands.append((urgent, command))
+                continue
+            if request not in record.open_requests:
+                continue
         for label, subcommand, options in _commands_for(step, record, viewer):
-            selector = "" if subcommand == "wait" else which
+            selector = which if subcommand in ("remind", "reject") else ""
             commands.append((label, f"quorumseal {subcommand} {release}{selector}{options}{viewer.options}"))
+    commands = [*{command: (label, command) for label, command in commands}.values()]
     if record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
         commands.insert(0, ("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
         if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
@@ -239,6 +261,13 @@ def commands_after_expiry(record: ReleaseRecord, viewer: Viewer) -> Iterator[tup
                 f"{kept} To request them again, ask {expired.requester} to run:",
                 f"quorumseal request {release}",
             )
+
+
+def selector_text(record: ReleaseRecord, request: RequestRecord) -> str:
+    """Return `` --request ID`` if a command cannot tell from the release alone that it means this request."""
+    releases = sum(other.action.releases for other in record.open_requests)
+    is_clear = releases <= 1 if request.action.releases else len(record.open_requests) == 1
+    return "" if is_clear or not request.is_open else f" --request {request.digest[7:19]}"
 
 
 def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str]]:
@@ -280,13 +309,13 @@ def status_command(viewer: Viewer) -> tuple[str, str]:
     return f"{label}. To download it:", f"quorumseal fetch --status{viewer.options}"
 
 
-def _needs_others_to_stop_release(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> bool:
-    """Return whether a hold or revocation is waiting for approval from people other than the viewer.
-
-    The viewer should call those people instead of waiting, because users can still install the release.
-    """
-    is_stop = step.request is not None and not record.request(step.request).action.releases
-    return is_stop and step.action is PendingAction.DECIDE and viewer.name not in step.signers
+def _find_urgent_label(request: RequestRecord) -> str | None:
+    """Return a label that names the missing approvers, if the viewer should ask them instead of waiting."""
+    pending = request.pending_approvers
+    names = names_text(pending, "or" if request.missing < len(pending) else "and", limit=4)
+    if request.action is not Action.RELEASE:
+        return f"Call {names} and ask them to run:"
+    return f"To get it ratified, ask {names} to run:" if request.ratifies else None
 
 
 def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
@@ -295,8 +324,6 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
     # Do not suggest a reminder after recent activity. The coordinator limits the rate of reminders.
     can_remind = all(event.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for event in record.timeline)
     match step.action:
-        case PendingAction.DECIDE if is_mine:
-            yield "To review and approve it:", "approve", ""
         case PendingAction.DECIDE if (
             can_remind and step.request and viewer.name == record.request(step.request).requester
         ):
@@ -308,6 +335,8 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
         case PendingAction.RERUN_JOB:
             advice = "If the coordinator does not resume the request within a minute, rerun the CI job."
             yield f"{advice} To check:", "wait", ""
+        case PendingAction.ESCALATE_AGAIN:
+            yield "If it is still an emergency:", "break-glass", " --reason TEXT"
         case PendingAction.RATIFY if is_mine:
             yield "To request the ratification:", "request", ""
         case PendingAction.PUBLISH:

@@ -12,8 +12,11 @@ from itertools import chain
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import EntryType, read_body, read_entry
-from quorumseal.kernel.statements import Request, Statement
+from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.escalation import find_regular
 from quorumseal.replay.statement_checks import is_logged, read_statement
 from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
@@ -159,4 +162,14 @@ def _result_of(
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
     if is_logged(item.envelope, agent.history):
         return SubmissionResult(what=what, statement=statement)
+    if _is_unneeded_emergency(agent, statement):
+        return SubmissionResult(what=f"{what} was not needed, because the regular request is approved")
     return SubmissionResult(what=what, statement=statement, error=error or withheld_error())
+
+
+def _is_unneeded_emergency(agent: Agent, statement: Statement) -> bool:
+    """Return whether a statement requests or approves an emergency whose regular request is approved."""
+    if isinstance(statement, Approval) and agent.history.find(index_keys.ceremony(statement.request)):
+        statement = load_ceremony(agent.history, statement.request).request
+    regular = find_regular(statement, agent.history) if isinstance(statement, Request) else None
+    return regular is not None and regular.is_committed

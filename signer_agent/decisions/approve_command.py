@@ -6,49 +6,47 @@ from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import plain
-from quorumseal.terminal.record_screen import draw_review
+from quorumseal.kernel.policy import Action
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.terminal.formatting import names_text
 from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.last_reviewed import check_is_last_reviewed, forget_reviewed, remember_reviewed
+from signer_agent.releases.last_reviewed import check_is_last_reviewed
 from signer_agent.releases.release_argument import (
     ReleaseId,
     RequestIdOption,
     add_request_option,
     describe_request,
     parse_release,
-    request_option,
 )
 from signer_agent.review.approval import (
     ApprovalOptions,
     ConsentOptions,
     add_consent_options,
     approved_roles,
-    check_may_approve,
-    confirm_checks,
-    describe_accepted_warnings,
-    describe_approval,
-    draft_approval,
-    obtain_consent,
-    publication_targets,
-    sign_approval,
 )
+from signer_agent.review.approving import approve, choose_next
+from signer_agent.review.emergency import is_awaited
 from signer_agent.review.local_artifacts import (
     ArtifactSources,
     FileOptions,
     add_file_options,
-    check_approvable,
 )
-from signer_agent.review.review import private_directory, review_ceremony
+from signer_agent.review.review import private_directory
 
 ABOUT: Final = """\
-Review a request and sign your approval. Quorumseal compares your own copies of
+Review a release and sign your approval. Quorumseal compares your own copies of
 the release files with the hashes in the request. It looks for files that you
 do not specify in the directory from your "artifacts" setting, and then in the
 current directory. It downloads the remaining files, and the previous release
 to compare them with, from the coordinator.
 
-  quorumseal approve widget@1.0
+  quorumseal approve
   quorumseal approve widget@1.0 widget.tar.gz
+
+Without a release, this reviews the one that is waiting for you. If the release
+is an emergency, one confirmation signs both the emergency approval and your
+regular one. With --yes, it signs one approval, and approves an emergency only
+if --request names it.
 
 To renew your approvals after a policy change, or to reapprove releases that
 became invalid because a key was revoked:
@@ -78,43 +76,52 @@ def run(options: Options) -> int:
     if options.reapprove and options.request is not None:
         reason = "--reapprove cannot be combined with --request, because it applies to all affected requests"
         raise UserFacingError("usage.arguments", reason, "Omit one of the two options.")
-    release = None if options.reapprove else parse_release(arguments.pop(0) if arguments else "")
+    release = parse_release(arguments.pop(0)) if arguments and not options.reapprove else None
+    if release is None and not options.reapprove and (options.yes or options.request):
+        reason = "--yes and --request need a release, so that a script cannot approve whatever is waiting"
+        raise UserFacingError("usage.arguments", reason, "Give the release, such as widget@1.0.")
     sources = ArtifactSources(paths=tuple(arguments), download=options.download, may_ask=not options.yes)
     with open_context(options) as context, private_directory() as directory:
-        if release is not None:
-            return _approve(context, release, sources, options, directory)
-        from signer_agent.requests.reapproval import approve_again
+        if options.reapprove:
+            from signer_agent.requests.reapproval import approve_again
 
-        return approve_again(context, sources, ApprovalOptions.of(options), directory)
+            return approve_again(context, sources, ApprovalOptions.of(options), directory)
+        group = _choose(context, release or _find_waiting_release(context), options)
+        return approve(context, group, sources, ApprovalOptions.of(options), directory)
 
 
-def _approve(
-    context: CommandContext, release: ReleaseId, sources: ArtifactSources, options: Options, directory: str
-) -> int:
-    choices = ApprovalOptions.of(options)
-    agent, ceremony = context.agent, context.choose(release, options.request)
-    request, subject = ceremony.request, describe_request(ceremony.request)
-    approved = approved_roles(agent, request)
-    if approved and choices.roles <= approved and (ceremony.ending is None or ceremony.is_committed):
-        return context.finish(release, f"You have already approved {subject}.", request=request.digest)
-    context.check_open(ceremony)
-    draft = draft_approval(agent, request, choices)
-    check_may_approve(agent, draft, request)
-    if options.yes and options.request is None:
-        check_is_last_reviewed(context, request)
+def _choose(context: CommandContext, release: ReleaseId, options: Options) -> list[CeremonyState]:
+    group = context.choose_group(release, options.request)
+    first, action = group[0], group[0].request.action
+    if options.request is not None or first.ending:
+        return group
+    if not action.releases:
+        reason = f"Nothing was signed, because the open request is for {describe_request(first.request)}"
+        command = context.command(f"{action} {release.argument} --reason TEXT")
+        raise UserFacingError(
+            "usage.arguments", reason, "To support it, run:", cause="request", command=command
+        )
+    if not options.yes:
+        return group
+    # A script must not turn into an emergency approver because somebody escalated after its review.
+    chosen = first if is_awaited(context, first) else choose_next(context, group)
+    if chosen.request.action is Action.BREAK_GLASS and not approved_roles(context.agent, chosen.request):
+        if first.request.action is Action.BREAK_GLASS or is_awaited(context, chosen):
+            raise context.unnamed_error(chosen, "approve an emergency")
+        chosen = first
+    check_is_last_reviewed(context, first.request)
+    return [chosen]
 
-    review = review_ceremony(agent, ceremony, sources, directory)
-    draw_review(context.screen, context.record(release), context.viewer, request.digest, review.findings)
-    remember_reviewed(context, request)
-    which = "" if options.request is None else f" {request_option(request)}"
-    check_approvable(review.files, context.command(f"reject {release.argument}{which} --reason TEXT"))
-    draft = confirm_checks(context, draft, review, choices)
-    comment = obtain_consent(context, f"Approve {subject}{describe_approval([draft])}?", review, choices)
 
-    sign_approval(agent, draft, review, comment)
-    forget_reviewed(context, request)
-    result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
-    targets = plain(publication_targets(agent, request))
-    return context.finish(
-        release, result, {"findings": plain(review.findings), "targets": targets}, request=request.digest
-    )
+def _find_waiting_release(context: CommandContext) -> ReleaseId:
+    """Return the only release that waits for the signer's approval, or raise an error that lists them."""
+    still_open = (own for own in context.agent.state.open_ceremonies.values() if own.request.action.releases)
+    releases = [*dict.fromkeys(ReleaseId.of(own.request) for own in still_open if is_awaited(context, own))]
+    if len(releases) == 1:
+        return releases[0]
+    if not releases:
+        reason, command = "No release is waiting for your approval", context.command("list")
+        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
+    reason = f"{len(releases)} releases are waiting for you: {names_text(own.argument for own in releases)}"
+    command = context.command(f"approve {releases[0].argument}")
+    raise UserFacingError("usage.arguments", reason, "To start with the oldest, run:", command=command)

@@ -22,10 +22,10 @@ from quorumseal.suggestions import did_you_mean
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.summary_line import ratification_text
+from quorumseal.terminal.summary_line import ratification_text, selector_text
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.confirmations import StopReport, examine_stops, newest_stops
-from signer_agent.releases.release_argument import ReleaseId, request_option
+from signer_agent.releases.release_argument import ReleaseId
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -202,7 +202,6 @@ def _draw(
     if not records or (duties and not (mine or to_resume or to_renew)):
         return
     release = ReleaseId(records[0].product, records[0].version)
-    still_open = [request for request in records[0].requests if request.is_open]
     own_steps = (step for step in records[0].next_steps if context.name in step.signers)
     deciding = (PendingAction.DECIDE, PendingAction.VETO)
     awaiting = next((step.request for step in own_steps if step.action in deciding), None)
@@ -215,9 +214,7 @@ def _draw(
     elif awaiting is None:
         screen.command("To see the details of a release:", context.command(f"show {release.argument}"))
     else:
-        which = ""
-        if len(still_open) > 1:
-            which = f" {request_option(context.agent.state.open_ceremonies[awaiting].request)}"
+        which = selector_text(records[0], records[0].request(awaiting))
         label = "To review it:" if len(records) == 1 else "To review the first one:"
         screen.command(label, context.command(f"review {release.argument}{which}"))
 

@@ -10,11 +10,11 @@ from signer_agent.review.rejection import reject
 from signer_agent.signing.statements import read_text
 
 ABOUT: Final = """\
-Reject a request. A rejection is final, and it withdraws any approval that you
-gave to the same request. If your role has a veto, your rejection ends the
-request, even if it is a break-glass release that already has its approvals.
-A veto also ends the other open requests for the version, and later requests
-show it to their approvers. A break-glass veto spares regular requests.
+Reject a release. A rejection is final, and it withdraws your approval. If your
+role has a veto, it ends every open request for the version, including an
+emergency that already has its approvals, and later requests show it to their
+approvers. Otherwise, you reject each open request that you may. To reject only
+an emergency, or a hold or revocation, name it with --request.
 
 The command says whether the rejection is confirmed. Exit code 0 means that it
 is logged. Exit code 5 means that a machine has yet to receive it.
@@ -37,6 +37,4 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options) as context:
-        return reject(
-            context, context.choose(options.release, options.request), options.reason, yes=options.yes
-        )
+        return reject(context, options, options.reason)

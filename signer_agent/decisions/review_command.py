@@ -7,6 +7,7 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions, DiffOptions, add_agent_options, add_diff_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
+from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_next_steps, draw_review
@@ -23,7 +24,9 @@ from signer_agent.releases.release_argument import (
     request_option,
 )
 from signer_agent.review.approval import describe_publication, publication_targets
-from signer_agent.review.evidence import read_evidence, save_evidence
+from signer_agent.review.approving import choose_next
+from signer_agent.review.emergency import draw_consequences, review_with_partner
+from signer_agent.review.evidence import save_evidence
 from signer_agent.review.local_artifacts import (
     FILES_MISSING,
     OTHER_BYTES,
@@ -31,7 +34,7 @@ from signer_agent.review.local_artifacts import (
     FileOptions,
     add_file_options,
 )
-from signer_agent.review.review import UNREADABLE, Review, private_directory, review_ceremony
+from signer_agent.review.review import UNREADABLE, Review, private_directory
 
 ABOUT: Final = """\
 Review a request without signing it. This shows the same findings as
@@ -62,14 +65,15 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     release, sources = options.release, ArtifactSources(paths=tuple(options.files), download=options.download)
     with open_context(options, needs_coordinator=False) as context, private_directory() as directory:
-        ceremony, screen = context.choose(release, options.request), context.screen
-        review = review_ceremony(context.agent, ceremony, sources, directory)
+        group, screen = context.choose_group(release, options.request), context.screen
+        ceremony = choose_next(context, group)
+        review, regular = review_with_partner(context.agent, ceremony, sources, directory)
         record = context.record(release)
-        evidence = read_evidence(context.agent, ceremony)
+        evidence = {**(regular.evidence if regular else {}), **review.evidence}
         if options.evidence_to is not None:
             save_evidence(evidence, options.evidence_to)
         if ceremony.ending is None:
-            remember_reviewed(context, ceremony.request)
+            remember_reviewed(context, group[0].request)
         wants_diff, diff = options.diff or options.html or options.repository is not None, None
         if wants_diff:
             from signer_agent.review.diff import show_release_diff
@@ -91,6 +95,8 @@ def run(options: Options) -> int:
         if ceremony.ending is not None or context.name not in pending:
             draw_next_steps(screen, record, context.viewer)
             return ExitCode.DONE
+        if ceremony.request.action is Action.BREAK_GLASS:
+            draw_consequences(context, ceremony.request, regular)
         screen.line()
         if publication := describe_publication(context.agent, ceremony.request):
             screen.line(publication)
@@ -114,6 +120,8 @@ def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> t
     which = ReleaseId.of(request).argument + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review the request again:", f"review {which}"
+    if not request.action.releases and not is_named:
+        return "To approve the request:", f"{request.action} {which} --reason TEXT"
     if review.job_error and review.job_error.code == "job.token":
         return "To reject the request:", f"reject {which} --reason TEXT"
     if review.job_error:

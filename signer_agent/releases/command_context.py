@@ -3,7 +3,7 @@
 
 import sys
 from argparse import ArgumentParser, ArgumentTypeError
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final
 
@@ -14,8 +14,9 @@ from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, request_in
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, load_ceremony
 from quorumseal.replay.discards import is_discarded
+from quorumseal.replay.escalation import has_link
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
@@ -29,8 +30,11 @@ from signer_agent.releases.release_argument import (
     ReleaseId,
     RequestIdOption,
     add_request_option,
+    describe_requester,
+    group_open_requests,
+    request_option,
     select_by_prefix,
-    select_only_request,
+    select_only_group,
 )
 from signer_agent.startup import open_agent
 
@@ -89,7 +93,7 @@ class CommandContext:
         """Return the command that the user typed, with additional options."""
         end = self._typed.index("--") if "--" in self._typed else len(self._typed)
         arguments = [*map(shell_quote, self._typed)]
-        return " ".join(["quorumseal", *arguments[:end], options, *arguments[end:]])
+        return " ".join(["quorumseal", *arguments[:end], *filter(None, [options]), *arguments[end:]])
 
     def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
@@ -103,21 +107,37 @@ class CommandContext:
         next_step = f"{suggest_release(self.agent, release)}To list the releases, run:"
         raise UserFacingError("release.unknown", reason, next_step, command=command)
 
-    def choose(self, release: ReleaseId, prefix: str | None, *, prefer_own: bool = False) -> CeremonyState:
-        """Return the request for a release that the user means, or raise an error if that is ambiguous.
+    def open_groups(self, release: ReleaseId) -> list[list[CeremonyState]]:
+        """Return each open release request together with its emergencies. See ``group_open_requests``."""
+        return group_open_requests(ceremonies_of(self.agent.history, *release))
 
-        This is the request whose digest starts with ``prefix``, if one is given. Otherwise, it is the only
-        open request or, if none is open, the request that ended last. With ``prefer_own``, the signer's own
-        open requests take priority over other people's.
+    def choose_group(self, release: ReleaseId, prefix: str | None) -> list[CeremonyState]:
+        """Return the requests that the user means, or raise an error if that is ambiguous.
+
+        This is the request whose digest starts with ``prefix``, if one is given. Otherwise, it is the open
+        release with its emergencies, or else an open hold or revocation, or else the request that ended last.
         """
         ceremonies = self.ceremonies(release)
         if prefix is not None:
-            return select_by_prefix(ceremonies, prefix)
-        still_open = [state for state in ceremonies if state.ending is None]
-        if not still_open:
-            return max(ceremonies, key=lambda ceremony: ceremony.chain[-1].position)
-        own = [state for state in still_open if prefer_own and self.name in state.request.requesters]
-        return select_only_request(own or still_open)
+            return [select_by_prefix(ceremonies, prefix)]
+        if groups := group_open_requests(ceremonies):
+            return select_only_group(groups)
+        stops = [ceremony for ceremony in ceremonies if ceremony.ending is None]
+        own = [ceremony for ceremony in stops if self.name in ceremony.request.requesters]
+        # An emergency ends after its regular request, which says better what happened.
+        ended = (
+            ceremony for ceremony in ceremonies if ceremony.is_committed or not has_link(ceremony.request)
+        )
+        return (own or stops)[:1] or [
+            max(ended, key=lambda last: last.chain[-1].position, default=ceremonies[-1])
+        ]
+
+    def unnamed_error(self, ceremony: CeremonyState, action: str) -> UserFacingError:
+        """Return the error for an action that ``--yes`` allows only together with ``--request``."""
+        reason = f"Nothing was signed, because --yes can {action} only if --request names it"
+        command = self.repeat_command(request_option(ceremony.request))
+        next_step = f"If you mean the request by {describe_requester(ceremony.request)}, run:"
+        return UserFacingError("usage.arguments", reason, next_step, cause="request", command=command)
 
     def check_open(self, ceremony: CeremonyState) -> None:
         """Raise an error that explains how a request ended, unless the request is still open."""
@@ -130,22 +150,40 @@ class CommandContext:
             raise UserFacingError(code, reason, "To see the release's status, run:", command=show)
 
     def find_too_late_error(self, digest: str) -> UserFacingError | None:
-        """Return an error that suggests a hold if a request's version is approved, and no request is open."""
-        for request in map(request_in, self.agent.history.find(index_keys.ceremony(digest))[:1]):
-            record = self.agent.record(self.ceremonies(release := ReleaseId.of(request)), {})
-            is_approved = record.verdict.state in (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS)
-            if request.action.releases and is_approved and not any(own.is_open for own in record.requests):
-                reason = f"Too late: {release} is already approved"
-                hold = self.command(f"hold {release.argument} --reason TEXT")
-                return UserFacingError("request.already_approved", reason, "To suspend it:", command=hold)
-        return None
+        """Return an error that suggests a hold if a request has ended, and its version is approved."""
+        ceremony = (
+            load_ceremony(self.agent.history, digest)
+            if self.agent.history.find(index_keys.ceremony(digest))
+            else None
+        )
+        if ceremony is None or ceremony.ending is None or not ceremony.request.action.releases:
+            return None
+        release = ReleaseId.of(ceremony.request)
+        return self.too_late_error(release) if self.is_approved(release) else None
+
+    def is_approved(self, release: ReleaseId) -> bool:
+        """Return whether a version has a regular or break-glass approval that is, or will be, valid."""
+        verdict = self.agent.record(self.ceremonies(release), {}).verdict
+        return verdict.state in (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS)
+
+    def too_late_error(self, release: ReleaseId) -> UserFacingError:
+        """Return the error for someone who objects to a release that is already approved."""
+        reason, hold = f"Too late: {release} is already approved", f"hold {release.argument} --reason TEXT"
+        return UserFacingError(
+            "request.already_approved", reason, "To suspend it:", command=self.command(hold)
+        )
 
     def record(self, release: ReleaseId) -> ReleaseRecord:
         """Build the current release record from the agent's copy of the log."""
         return self.agent.record(self.ceremonies(release))
 
     def finish(
-        self, release: ReleaseId, done: str, more: Mapping[str, object] | None = None, *, request: str = ""
+        self,
+        release: ReleaseId,
+        done: str,
+        more: Mapping[str, object] | None = None,
+        *,
+        requests: Sequence[str] = (),
     ) -> int:
         """Print the result of a command and the release's new status, and return the exit code.
 
@@ -153,19 +191,19 @@ class CommandContext:
             release: The release that the command applied to.
             done: A sentence that says what was signed.
             more: Additional fields for the JSON output.
-            request: The digest of the request that the user decided on. If the user rejected it, or it is an
+            requests: The digests of the requests that the user decided on. For a rejection, or an
                 approved hold or revocation, this method waits for the confirmation and reports it.
         """
         is_known = bool(ceremonies_of(self.agent.history, *release))
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)
-        report = await_stops(self.agent, stops_of(self.agent, [request], self.name))
+        report = await_stops(self.agent, stops_of(self.agent, requests, self.name))
         record = self.record(release) if is_known else None
         if self.as_json:
             print_json({"done": True, "record": plain(record), **report.to_json(), **(more or {})})
             return report.exit_code
         report.draw(self.screen, self.agent)
-        if not self.explain_transfer_file() and record is not None:
+        if not self.explain_transfer_file() and record is not None and not report.approved:
             draw_verdict(self.screen, record, self.viewer)
             if record.is_stopped:
                 self._draw_after_stop(record)

@@ -29,7 +29,7 @@ from quorumseal.statements.policy_settings import agent_keys_of, holders_of, pub
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
-from signer_agent.releases.release_argument import describe_request
+from signer_agent.releases.release_argument import describe_request, read_release
 from signer_agent.signing.statements import now
 
 MAX_WAIT_SECONDS: Final = 5.0
@@ -83,8 +83,12 @@ class StopReport(Frozen, kw_only=True):
         """Draw the result, and what the user can do about it."""
         if self.approved:
             release = self.approved.replace("@", " ", 1)
-            screen.say(Severity.CRITICAL, f"Too late: another request has already approved {release}.")
-            screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
+            if agent.records([read_release(self.approved)])[0].verdict.ratify_by:
+                screen.say(Severity.CRITICAL, f"Too late: the break-glass release of {release} stays valid.")
+                screen.command("To revoke it:", agent.home.command(f"revoke {self.approved} --reason TEXT"))
+            else:
+                screen.say(Severity.CRITICAL, f"Too late: another request has already approved {release}.")
+                screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
             return
         if self.is_in_finished_log:
             text = f"Not confirmed: {self.subject} is in a finished log. Tell your colleagues directly."

@@ -14,6 +14,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import check_name, check_version
 from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.escalation import find_partner
 from quorumseal.terminal.formatting import count_text
 
 _SHOWN_DIGITS: Final = 12
@@ -66,7 +67,7 @@ class RequestIdOption:
 
 def add_request_option(parser: ArgumentParser) -> None:
     """Add the ``--request`` option, which selects a request by a prefix of its digest."""
-    help_text = "the ID of the request, if the release has more than one"
+    help_text = "act only on the request with this ID"
     parser.add_argument("--request", type=_read_prefix, metavar="ID", help=help_text)
 
 
@@ -115,22 +116,37 @@ def select_by_prefix(ceremonies: Sequence[CeremonyState], prefix: str) -> Ceremo
     return matches[0]
 
 
-def select_only_request(ceremonies: Sequence[CeremonyState]) -> CeremonyState:
-    """Return the single request in a list, or raise an error that shows the user how to select one."""
-    if len(ceremonies) == 1:
-        return ceremonies[0]
-    reason = f"There are {len(ceremonies)} open requests for {ReleaseId.of(ceremonies[0].request)}"
-    error = UserFacingError(
-        "usage.arguments",
-        reason,
-        "Select one of the requests by adding its --request option.",
-        cause="request",
+def group_open_requests(ceremonies: Sequence[CeremonyState]) -> list[list[CeremonyState]]:
+    """Group a version's open release requests as people see them: a regular request, then its emergencies."""
+    groups: dict[str, list[CeremonyState]] = {}
+    still_open = (
+        ceremony for ceremony in ceremonies if ceremony.request.action.releases and not ceremony.ending
     )
+    for ceremony in sorted(still_open, key=lambda ceremony: ceremony.request.action is Action.BREAK_GLASS):
+        groups.setdefault((find_partner(ceremony, ceremonies) or ceremony).request.digest, []).append(
+            ceremony
+        )
+    return [*groups.values()]
+
+
+def select_only_group(groups: Sequence[list[CeremonyState]]) -> list[CeremonyState]:
+    """Return the single group in a list, or raise an error that shows the user how to select a request."""
+    if len(groups) == 1:
+        return groups[0]
+    requests = [ceremony.request for group in groups for ceremony in group]
+    reason = f"There are {len(groups)} competing requests for {ReleaseId.of(requests[0])}"
+    next_step = "Cancel the wrong one, or select the right one, by adding its --request option."
+    error = UserFacingError("usage.arguments", reason, next_step, cause="request")
     error.warnings = tuple(
-        f"{request_option(request)}: {request.action}, requested by {request.signer}"
-        for request in (ceremony.request for ceremony in ceremonies[-_MAX_SHOWN_REQUESTS:])
+        f"{request_option(request)}: {request.action}, requested by {describe_requester(request)}"
+        for request in requests[-_MAX_SHOWN_REQUESTS:]
     )
     raise error
+
+
+def describe_requester(request: Request) -> str:
+    """Return a phrase such as ``alice`` or ``ci for alice``."""
+    return f"{request.signer} for {request.on_behalf_of}" if request.on_behalf_of else request.signer
 
 
 def _read_prefix(text: str) -> str:

@@ -30,7 +30,8 @@ from signer_agent.startup import open_agent
 ABOUT: Final = """\
 Wait until all open requests for a release have been decided. If you are a
 witness, your agent cosigns the log while it waits, so that an
-approved release becomes valid.
+approved release becomes valid. The wait also ends as soon as a break-glass
+release is valid.
 
 With --confirmed, wait instead until every rejection, hold, revocation, and
 policy (every stop) in the current log is confirmed, so that the coordinator
@@ -95,7 +96,10 @@ def _wait_until_decided(context: CommandContext, release: ReleaseId, end: float)
     while True:
         _sync(context, end, seconds)
         record = context.record(release)
-        has_open_request = any(request.is_open for request in record.requests)
+        # A ratification can take days, and the emergency release is valid in the meantime.
+        has_open_request = any(
+            not (own.ratifies and record.verdict.ratify_by) for own in record.open_requests
+        )
         is_open = record.verdict.state is ReleaseState.NEEDS_WITNESS or has_open_request
         if not is_open or time.monotonic() >= end:
             return record

@@ -12,9 +12,10 @@ later decision replaced it, the coordinator could erase a lost veto by having it
 
 from pathlib import Path
 
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import load_ceremony, release_name, request_in
+from quorumseal.replay.ceremony_state import ceremonies_of, load_ceremony, release_name, request_in
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.system.files import replace_file
 from signer_agent.home.home import AgentHome
@@ -55,4 +56,12 @@ def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
             return stop
         if (ceremony := load_ceremony(history, digest)).is_committed:  # A request alone stops nothing.
             return ceremony.chain[-1]
+        # Several people can request the same revocation, and the first request with a quorum ends the others.
+        request = ceremony.request
+        for other in ceremonies_of(history, request.product, request.version):
+            is_same = other.request.action is Action.REVOKE and {*other.request.artifacts} >= {
+                *request.artifacts
+            }
+            if is_same and other.is_committed and other.chain[-1].position > stop.position:
+                return other.chain[-1]
     return None

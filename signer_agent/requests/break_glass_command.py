@@ -1,33 +1,295 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal break-glass``, which requests a temporary emergency release."""
+"""Implements ``quorumseal break-glass``, which turns a release into an emergency.
+
+The command escalates the open regular request and takes over its files. If there is no such request, it opens
+both requests at one prompt. If a colleague has already escalated, it approves that emergency instead.
+"""
 
 from argparse import ArgumentParser
+from collections.abc import Sequence
+from tempfile import mkdtemp
 from typing import Final
 
+from quorumseal.cli.prompts import confirm
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from signer_agent.releases.release_argument import add_release_argument
-from signer_agent.requests.release_request import ReleaseRequestOptions, add_release_options, request_release
-from signer_agent.requests.submission import add_request_options
+from quorumseal.kernel.statements import Request
+from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.extensions_and_reports import who_may_extend
+from quorumseal.rpc.artifact_transfer import upload_release
+from quorumseal.statements.notes import Extension, require_readable
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.times import time_text
+from signer_agent.releases.command_context import CommandContext, open_context
+from signer_agent.releases.release_argument import (
+    ReleaseId,
+    RequestIdOption,
+    add_release_argument,
+    add_request_option,
+    describe_request,
+    describe_requester,
+    select_only_group,
+)
+from signer_agent.replica.errors import explain
+from signer_agent.requests.drafts import (
+    MAX_READING_TIME,
+    RequestDraft,
+    RequestParams,
+    draft_request,
+    own_requests,
+)
+from signer_agent.requests.release_request import (
+    ReleaseRequestOptions,
+    add_release_options,
+    build_params,
+    choose_replaced,
+    gather_release,
+    visible_groups,
+)
+from signer_agent.requests.submission import (
+    add_request_options,
+    approve_sent,
+    can_approve_as_requester,
+    cancel_replaced,
+    check_new_request,
+    describe_existing,
+    draw_request,
+    finish_request,
+    obtain_own_consent,
+    send_request,
+    without_replaced,
+)
+from signer_agent.review.approval import ApprovalOptions, describe_accepted_warnings
+from signer_agent.review.approving import approve
+from signer_agent.review.emergency import (
+    check_files_are_proved,
+    choose_emergency,
+    describe_both,
+    draft_emergency_approval,
+    draft_regular_approval,
+    draw_consequences,
+)
+from signer_agent.review.evidence import read_evidence
+from signer_agent.review.local_artifacts import ArtifactSources, LocalArtifacts
+from signer_agent.review.review import Review, private_directory, review_ceremony, review_request
+from signer_agent.signing.statements import now, sign_and_send
 
 ABOUT: Final = """\
-Request a temporary emergency release under the policy's break-glass rule,
-which usually requires fewer approvals. Other signers can veto the release
-during a short veto window. Afterward, submit an incident report with
-"quorumseal report", and request the regular approvals with "quorumseal
-request" before the release expires.
+Turn the open request for a release into an emergency, which needs fewer
+approvals and is published after a short veto window. The emergency release is
+temporary. It becomes permanent when the remaining approvers run "quorumseal
+approve", and it needs an incident report from "quorumseal report".
+
+  quorumseal break-glass widget@1.0.1 --reason 'Logins fail.'
+
+If nobody has requested the release yet, also list its files:
 
   quorumseal break-glass widget@1.0.1 widget.tar.gz --reason 'Logins fail.'"""
 
 
-class Options(ReleaseRequestOptions):
+class Options(ReleaseRequestOptions, RequestIdOption):
     """The options of ``quorumseal break-glass``."""
+
+    release: ReleaseId
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add_release_options(parser)
+    add_request_option(parser)
     add_request_options(parser, reason_help="why the release cannot wait", requires_reason=True)
 
 
 def run(options: Options) -> int:
-    return request_release(options, Action.BREAK_GLASS)
+    with open_context(options) as context, private_directory() as directory:
+        while (exit_code := _break_glass(context, options, mkdtemp(dir=directory))) is None:
+            context.screen.say(Severity.WARNING, "Nothing was signed yet, because a colleague was faster.")
+        return exit_code
+
+
+def _break_glass(context: CommandContext, options: Options, directory: str) -> int | None:
+    """Return the exit code, or None if the open requests changed during the prompt."""
+    agent, groups = context.agent, visible_groups(context, options.release, options)
+    if options.request is not None:
+        (named,) = context.choose_group(options.release, options.request)
+        context.check_open(named)
+        groups = [group for group in context.open_groups(options.release) if named in group]
+    if options.has_files or not groups:
+        params, own_files = gather_release(context, options, Action.BREAK_GLASS, directory)
+        matching = [group for group in groups if _matches(group[0].request, params)]
+        params = replace(params, replaces=() if matching else choose_replaced(context, groups, options))
+        group, files = select_only_group(matching) if matching else [], own_files
+    else:
+        group, files = select_only_group(groups), None
+        params = build_params(context, options, Action.BREAK_GLASS, group[0].request.artifacts)
+        if options.yes and options.request is None and group[0].request.signer != context.name:
+            raise context.unnamed_error(group[0], "take over the files of someone else's request")
+    if emergency := choose_emergency(context, group):
+        return _join(context, group, emergency.request, params, options, directory)
+    if not params.replaces and (
+        unlogged := own_requests(agent, draft_request(agent, params, at=now()).request)
+    ):
+        agent.resend(unlogged[0])
+        return finish_request(context, params, unlogged[0], describe_existing(context, unlogged[0]))
+    return _escalate(context, group[0] if group else None, params, files, options, directory)
+
+
+def _matches(other: Request, params: RequestParams) -> bool:
+    return {*other.artifacts} == {*params.artifacts} and params.waivers <= other.waivers
+
+
+def _join(
+    context: CommandContext,
+    group: Sequence[CeremonyState],
+    emergency: Request,
+    params: RequestParams,
+    options: Options,
+    directory: str,
+) -> int:
+    """Approve an open emergency, or sign what an interrupted run of this command left out."""
+    agent, is_own = context.agent, emergency.signer == context.name
+    result = describe_existing(context, emergency)
+    if is_own and params.uploads:
+        upload_release(agent.transport, emergency.digest, params.uploads)
+        result += " The upload is complete."
+    if options.no_approve or ((is_own or options.yes) and not can_approve_as_requester(agent, emergency)):
+        return context.finish(options.release, result, {"request": emergency.digest})
+    context.screen.say(Severity.FACT, result)
+    chosen = [ceremony for ceremony in group if not options.yes or ceremony.request == emergency]
+    choices = replace(ApprovalOptions.of(options), reason=options.reason if options.yes else None)
+    return approve(
+        context,
+        chosen,
+        ArtifactSources(paths=tuple(options.files), may_ask=not options.yes),
+        choices,
+        directory,
+    )
+
+
+def _escalate(
+    context: CommandContext,
+    regular: CeremonyState | None,
+    params: RequestParams,
+    files: LocalArtifacts | None,
+    options: Options,
+    directory: str,
+) -> int | None:
+    """Open an emergency, and also its regular request if there is none and the rules allow one."""
+    agent, choices, before = context.agent, ApprovalOptions.of(options), _open_digests(context, params)
+    regular_draft, regular_review, obstacle = None, None, ""
+    if regular is not None:
+        params = _take_over(params, regular)
+    draft = draft_request(agent, params, at=now())
+    check_new_request(agent, params, draft.request)
+    if regular is None:
+        assert files is not None  # noqa: S101 - without an open request, the caller has gathered the files
+        try:
+            regular_draft = draft_request(
+                agent, replace(params, action=Action.RELEASE, deadline=None), at=now()
+            )
+            check_new_request(agent, params, regular_draft.request)
+            regular_review = review_request(agent, regular_draft.request, files, params.evidence, directory)
+            regular_review = without_replaced(regular_review, params)
+        except QuorumsealError as error:
+            regular_draft, obstacle = None, explain(error).reason
+    elif files is None:
+        regular_review = review_ceremony(agent, regular, ArtifactSources(may_ask=not options.yes), directory)
+        files = regular_review.files
+    else:
+        regular_review = review_request(
+            agent, regular.request, files, read_evidence(agent, regular), directory
+        )
+    check_files_are_proved(regular_review)
+    review = without_replaced(
+        review_request(agent, draft.request, files, params.evidence, directory, regular_review), params
+    )
+
+    draw_request(context, params, review, _heading(context, params.release, regular_review))
+    draw_consequences(context, draft.request, regular_review)
+    if obstacle:
+        follow_up = f'Someone must later run "quorumseal request {params.release.argument}"'
+        context.screen.say(
+            Severity.WARNING, f"A regular request is not possible now. {obstacle}. {follow_up}."
+        )
+    is_barred = regular is not None and context.name in regular.objectors
+    approval = also = comment = None
+    if not options.no_approve and not is_barred and can_approve_as_requester(agent, draft.request):
+        approval = draft_emergency_approval(context, review, choices)
+        also = draft_regular_approval(context, draft.request, regular_review, choices)
+        comment = obtain_own_consent(
+            context, describe_both("Request and approve", approval, also), review, choices
+        )
+    else:
+        context.screen.line()
+        context.screen.line("Request the emergency release?")
+        confirm(yes=options.yes)
+    if not options.yes and not agent.is_air_gapped:
+        # In an outage, two people are often at this prompt at once. They must not open two emergencies.
+        agent.open_signing_key()
+        agent.sync()
+        if _open_digests(context, params) != before:
+            return None
+
+    cancel_replaced(agent, params)
+    linked = send_request(agent, regular_draft) if regular_draft else regular.request if regular else None
+    if linked and also and regular_review:
+        approve_sent(agent, linked, also, regular_review, comment)
+        if not agent.is_air_gapped and linked.digest not in agent.state.open_ceremonies:
+            return finish_request(
+                context, params, linked, f"You approved {params.release} as a regular release."
+            )
+    request = send_request(agent, _link(draft, linked))
+    if approval:
+        approve_sent(agent, request, approval, review, comment)
+    _extend(context, linked, request)
+    accepted = describe_accepted_warnings(review.warnings) if approval else ""
+    result = f"You requested {'and approved ' if approval else ''}{describe_request(request)}{accepted}."
+    return finish_request(context, params, request, result)
+
+
+def _open_digests(context: CommandContext, params: RequestParams) -> set[str]:
+    return {ceremony.request.digest for group in context.open_groups(params.release) for ceremony in group}
+
+
+def _take_over(params: RequestParams, regular: CeremonyState) -> RequestParams:
+    notes = require_readable(regular.notes)
+    return replace(
+        params,
+        artifacts=regular.request.artifacts,
+        escalates=regular.request.digest,
+        download=params.download or notes.download,
+        ticket=params.ticket or notes.ticket,
+    )
+
+
+def _link(draft: RequestDraft, regular: Request | None) -> RequestDraft:
+    notes = {**(draft.request.notes or {}), **({"escalates": regular.digest} if regular else {})}
+    return replace(draft, request=replace(draft.request, notes=notes))
+
+
+def _heading(context: CommandContext, release: ReleaseId, regular: Review | None) -> str:
+    if regular is None or regular.request.signer == context.name or regular.job_error:
+        return f"Emergency release of {release}"
+    who = "CI" if regular.is_by_job else describe_requester(regular.request)
+    return f"Emergency release of {release}, with the files that {who} requested"
+
+
+def _extend(context: CommandContext, regular: Request | None, emergency: Request) -> None:
+    """Keep the regular request open for as long as the emergency release is valid, or say who can."""
+    ceremony = context.agent.state.open_ceremonies.get(regular.digest if regular else "")
+    if (
+        ceremony is None
+        or (until := min(emergency.expires, ceremony.request.expires)) <= ceremony.deadline + MAX_READING_TIME
+    ):
+        return
+    draft = Extension(signer=context.name, signed_at=now(), request=ceremony.request.digest, deadline=until)
+    try:
+        sign_and_send(context.agent, draft)
+    except QuorumsealError:  # The emergency is in the log, so this failure must not look like its own.
+        others = names_text(sorted(who_may_extend(ceremony) & ceremony.policy.persons - {context.name}), "or")
+        context.agent.warn(
+            f"The regular request expires on {time_text(ceremony.deadline)}. To extend it, {others} can run:",
+            command=f"quorumseal extend {ceremony.release}",
+        )

@@ -45,7 +45,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options) as context:
-        ceremony = context.choose(options.release, options.request, prefer_own=True)
+        ceremony = context.choose_group(options.release, options.request)[0]
         context.check_open(ceremony)
         settings = require_settings(context.agent.state.policy)
         deadline = end_of(options.deadline or settings.deadline, ceremony.deadline, settings)

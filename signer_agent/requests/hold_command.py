@@ -12,7 +12,8 @@ ABOUT: Final = """\
 Request a temporary hold on a release. While a release is on hold, users who
 have the updated status file cannot verify it. A hold usually requires fewer
 approvals than a revocation. By default, it excludes files that are also part
-of other valid releases.
+of other valid releases. If a colleague has already requested the hold, this
+command approves that request.
 
   quorumseal hold widget@1.0 --reason 'Investigating a report of malware.'"""
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Collects a release's files and images and requests the release, for ``request`` and ``break-glass``."""
+"""Collects a release's files and images and requests the release, for ``request`` and ``break-glass``.
+
+Nobody should have to choose between two requests for one version. A new request therefore joins an open one
+with the same files. If the files differ, it replaces the signer's own request, and never someone else's.
+"""
 
 import os
 import re
@@ -15,24 +19,42 @@ from quorumseal.errors import UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
+from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.escalation import can_escalate
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
-from quorumseal.statements.notes import find_ticket, request_notes, require_readable
+from quorumseal.statements.notes import find_ticket, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.release_argument import ReleaseId, parse_release
+from signer_agent.releases.release_argument import (
+    ReleaseId,
+    describe_requester,
+    parse_release,
+    request_option,
+)
 from signer_agent.releases.release_history import approved_releases
-from signer_agent.requests.drafts import RequestParams
+from signer_agent.requests.drafts import RequestParams, draft_request, find_same_request
 from signer_agent.requests.reuse import choose_reused_request, describe_origin
-from signer_agent.requests.submission import NewRequestOptions, submit_request
-from signer_agent.review.evidence import assign_file_names, gather_evidence
+from signer_agent.requests.submission import (
+    NewRequestOptions,
+    can_approve_as_requester,
+    describe_existing,
+    submit_request,
+)
+from signer_agent.review.approval import ApprovalOptions
+from signer_agent.review.approving import approve
+from signer_agent.review.evidence import assign_file_names, gather_evidence, read_evidence
 from signer_agent.review.local_artifacts import (
     ArtifactSources,
     LocalArtifacts,
     gather_files,
 )
-from signer_agent.review.review import private_directory
+from signer_agent.review.log_findings import OTHER_REQUEST
+from signer_agent.review.rejection import has_veto
+from signer_agent.review.review import check_job_token, private_directory
+from signer_agent.signing.statements import now
 
 
 class ReleaseRequestOptions(NewRequestOptions):
@@ -45,6 +67,11 @@ class ReleaseRequestOptions(NewRequestOptions):
     download: str | None
     no_upload: bool
     waive: list[str]
+
+    @property
+    def has_files(self) -> bool:
+        """Whether the user listed the release's files or images."""
+        return bool(self.files or self.image)
 
 
 def add_release_options(parser: ArgumentParser) -> None:
@@ -68,41 +95,125 @@ def add_no_upload_option(parser: ArgumentParser) -> None:
     parser.add_argument("--no-upload", action="store_true", help="do not upload the files to the coordinator")
 
 
-def request_release(
-    options: ReleaseRequestOptions, action: Action, *, lift: bool = False, person: str | None = None
-) -> int:
-    """Request a regular or break-glass release, and return the command's exit code.
-
-    If the user specified no files or images, the request reuses those of an earlier request for the version.
-    """
+def request_release(options: ReleaseRequestOptions, *, lift: bool, person: str | None) -> int:
+    """Request a regular release, or join the open request for it, and return the command's exit code."""
     release = options.release or parse_release("")
     with open_context(options) as context, private_directory() as directory:
-        download, uploads, origin = options.download, {}, None
-        if options.files or options.image:
-            files, artifacts = collect_artifacts(options)
-            uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
-        else:
-            reused = choose_reused_request(context.agent, release, action, yes=options.yes)
-            earlier, origin = reused.request, describe_origin(reused)
-            artifacts = earlier.artifacts
-            download = download or require_readable(request_notes(earlier)).download
-            files = gather_files(earlier, None, ArtifactSources(), context.agent, directory)
-        params = RequestParams(
-            action=action,
-            release=release,
-            artifacts=artifacts,
-            deadline=options.deadline,
-            reason=options.reason,
-            ticket=options.ticket or _find_approved_ticket(context, release),
-            evidence=gather_evidence(options.evidence),
-            download=download,
-            waivers=frozenset(options.waive),
-            lift=lift,
-            on_behalf_of=person,
-            uploads=uploads,
-            origin=origin,
-        )
+        agent, groups = context.agent, visible_groups(context, release, options)
+        regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
+        has_details = options.evidence or options.download or options.ticket or options.deadline
+        if regular and not (options.has_files or has_details or options.waive or lift or person):
+            return _join(context, regular[0], options, directory)
+        params, files = gather_release(context, options, Action.RELEASE, directory)
+        params = replace(params, lift=lift, on_behalf_of=person)
+        draft = draft_request(agent, params, at=now()).request
+        if find_same_request(agent, params, draft):
+            return submit_request(context, params, files, options, directory)
+        for ceremony in regular if not has_details else ():
+            other, is_own = ceremony.request, ceremony.request.signer == context.name
+            if not is_own and ({*other.artifacts}, other.waivers, other.lifts) == (
+                {*draft.artifacts},
+                draft.waivers,
+                draft.lifts,
+            ):
+                return _join(context, ceremony, options, directory)
+        rivals = [group for group in groups if not can_escalate(group[0].request, draft)]
+        params = replace(params, replaces=choose_replaced(context, rivals, options))
         return submit_request(context, params, files, options, directory)
+
+
+def _join(
+    context: CommandContext, ceremony: CeremonyState, options: ReleaseRequestOptions, directory: str
+) -> int:
+    """Do for an open request what a new request would have done, which may include approving it."""
+    agent, request, release = context.agent, ceremony.request, ReleaseId.of(ceremony.request)
+    if error := check_job_token(agent, request, read_evidence(agent, ceremony)).error:
+        raise error
+    result = describe_existing(context, request)
+    if options.no_approve or not options.has_files or not can_approve_as_requester(agent, request):
+        return context.finish(release, result, {"request": request.digest})
+    context.screen.say(Severity.FACT, result)
+    return approve(
+        context,
+        [ceremony],
+        ArtifactSources(paths=tuple(options.files)),
+        ApprovalOptions.of(options),
+        directory,
+    )
+
+
+def visible_groups(
+    context: CommandContext, release: ReleaseId, options: ReleaseRequestOptions
+) -> list[list[CeremonyState]]:
+    """Return the open requests that a new request must join or replace.
+
+    A signer can choose to compete with other people's requests, so that nobody can squat on a version.
+    """
+    for first, *_ in context.open_groups(release):
+        if first.request.action is Action.RELEASE and first.deadline <= now():
+            reason = f"The request for {release} has expired, but the coordinator has not logged that yet"
+            raise UserFacingError("request.open_exists", reason, "Try again in a moment.")
+    competes = OTHER_REQUEST in ApprovalOptions.of(options).accepted_warnings
+    groups = (
+        [own for own in group if not competes or own.request.signer == context.name]
+        for group in context.open_groups(release)
+    )
+    return [*filter(None, groups)]
+
+
+def choose_replaced(
+    context: CommandContext, rivals: Sequence[Sequence[CeremonyState]], options: ReleaseRequestOptions
+) -> tuple[CeremonyState, ...]:
+    """Return the signer's open requests that a different request replaces, or raise an error."""
+    for first, *_ in rivals:
+        request, is_own = first.request, context.name in first.request.requesters
+        if is_own and not options.yes:
+            continue
+        who = "You already have" if is_own else f"{describe_requester(request)} already has"
+        reason = f"{who} an open request for {ReleaseId.of(request)}, with other files or details"
+        cancel = f"cancel {ReleaseId.of(request).argument} {request_option(request)}"
+        next_step, command = "If that request is wrong, cancel it first:", context.command(cancel)
+        if not is_own and not has_veto(context.agent, first):
+            next_step = (
+                f"Ask {request.on_behalf_of or request.signer} to cancel it. To compete with it instead:"
+            )
+            command = context.repeat_command(f"--accept-warnings {OTHER_REQUEST}")
+        raise UserFacingError("request.open_exists", reason, next_step, command=command)
+    return tuple(group[0] for group in rivals)
+
+
+def gather_release(
+    context: CommandContext, options: ReleaseRequestOptions, action: Action, directory: str
+) -> tuple[RequestParams, LocalArtifacts]:
+    """Return what to request. If the user specified no files or images, an earlier request's are reused."""
+    release = options.release or parse_release("")
+    if options.has_files:
+        files, artifacts = collect_artifacts(options)
+        uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
+        return replace(build_params(context, options, action, artifacts), uploads=uploads), files
+    reused = choose_reused_request(context.agent, release, action, yes=options.yes)
+    params = build_params(context, options, action, reused.request.artifacts)
+    download = params.download or require_readable(reused.notes).download
+    files = gather_files(reused.request, None, ArtifactSources(), context.agent, directory)
+    return replace(params, download=download, origin=describe_origin(reused)), files
+
+
+def build_params(
+    context: CommandContext, options: ReleaseRequestOptions, action: Action, artifacts: tuple[Subject, ...]
+) -> RequestParams:
+    """Return the request for these artifacts that the command line describes."""
+    release = options.release or parse_release("")
+    return RequestParams(
+        action=action,
+        release=release,
+        artifacts=artifacts,
+        deadline=options.deadline,
+        reason=options.reason,
+        ticket=options.ticket or _find_approved_ticket(context, release),
+        evidence=gather_evidence(options.evidence),
+        download=options.download,
+        waivers=frozenset(options.waive),
+    )
 
 
 def _find_approved_ticket(context: CommandContext, release: ReleaseId) -> str | None:

@@ -28,7 +28,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options) as context:
-        ceremony = context.choose(options.release, options.request, prefer_own=True)
+        ceremony = context.choose_group(options.release, options.request)[-1]
         context.check_open(ceremony)
         # A reminder has no content that the signer would need to review, so there is no confirmation prompt.
         sign_and_send(

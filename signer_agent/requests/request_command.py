@@ -13,7 +13,6 @@ from typing import Final
 from quorumseal.cli.options import CommandOptions, add_home_option, read_name
 from quorumseal.cli.prompts import add_yes_option
 from quorumseal.errors import ExitCode, UserFacingError
-from quorumseal.kernel.policy import Action
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.release_argument import add_release_argument
 from signer_agent.requests.release_request import (
@@ -77,7 +76,7 @@ def run(options: Options) -> int:
         return _request_as_job(options)
     if options.reapprove:
         return _request_reapproval(options)
-    return request_release(options, Action.RELEASE, lift=options.lift, person=options.person)
+    return request_release(options, lift=options.lift, person=options.person)
 
 
 def _has_other_options(options: Options, add_mode_arguments: Callable[[ArgumentParser], None]) -> bool:

@@ -16,7 +16,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent
-from signer_agent.releases.release_argument import ReleaseId
+from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.releases.suggestions import suggest_release
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.review import check_job_token
@@ -62,9 +62,7 @@ def choose_reused_request(agent: Agent, release: ReleaseId, action: Action, *, y
 
 def describe_origin(reused: CeremonyState) -> str:
     """Say whose files a new request takes, for the prompt of that request."""
-    request = reused.request
-    author = f"{request.signer} for {request.on_behalf_of}" if request.on_behalf_of else request.signer
-    return f"The request by {author} on {time_text(reused.chain[0].entry.at)}"
+    return f"The request by {describe_requester(reused.request)} on {time_text(reused.chain[0].entry.at)}"
 
 
 def _find_objection(agent: Agent, earlier: Sequence[CeremonyState]) -> str | None:

@@ -2,24 +2,57 @@
 """Implements ``quorumseal revoke``, which requests a revocation. ``hold`` reuses most of this module."""
 
 from argparse import ArgumentParser
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final
 
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
 from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import ceremonies_of
+from quorumseal.replay.log_state import get_ceremony_state
 from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.record_screen import draw_review
 from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
+from signer_agent.releases.release_argument import (
+    ReleaseArgument,
+    ReleaseId,
+    add_release_argument,
+    describe_request,
+    request_option,
+)
 from signer_agent.releases.release_history import approved_releases, find_shared_files
-from signer_agent.requests.drafts import RequestParams
-from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
-from signer_agent.review.local_artifacts import LocalArtifacts
-from signer_agent.review.review import private_directory
+from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
+from signer_agent.requests.submission import (
+    NewRequestOptions,
+    add_request_options,
+    approve_sent,
+    can_approve_as_requester,
+    send_request,
+    submit_request,
+)
+from signer_agent.review.approval import (
+    DEFAULT_APPROVAL_OPTIONS,
+    ApprovalOptions,
+    approved_roles,
+    check_may_approve,
+    confirm_checks,
+    describe_approval,
+    draft_approval,
+    obtain_consent,
+)
+from signer_agent.review.emergency import is_awaited
+from signer_agent.review.local_artifacts import ArtifactSources, LocalArtifacts
+from signer_agent.review.review import Review, private_directory, review_ceremony, review_request
+from signer_agent.signing.statements import check_draft, now
 
 ABOUT: Final = """\
 Request the permanent revocation of a release. A revocation applies to the
 version, and also to its files if they appear in any other version. By default,
-it excludes files that are already part of other valid releases.
+it excludes files that are already part of other valid releases. If a colleague
+has already requested it, this command approves that request.
 
   quorumseal revoke widget@1.0 --reason 'It deletes the cache.'"""
 
@@ -51,7 +84,86 @@ def request_stop(options: Options, action: Action) -> int:
             reason=options.reason,
             ticket=options.ticket,
         )
+        draft = draft_request(context.agent, params, at=now())
+        if not options.no_approve and (joined := _find_joinable(context, draft.request, directory)):
+            return _join(context, joined, params, draft, options)
         return submit_request(context, params, LocalArtifacts(), options, directory)
+
+
+def _find_joinable(context: CommandContext, draft: Request, directory: str) -> list[Review]:
+    """Review the colleagues' open requests that ask for the same as a draft, and that the signer can approve.
+
+    A request with a warning that the draft lacks may be a decoy, and must not get in the way of a real stop.
+    """
+    agent, joinable = context.agent, []
+    own = {found.code for found in review_request(agent, draft, LocalArtifacts(), {}, directory).warnings}
+    for ceremony in ceremonies_of(agent.history, draft.product, draft.version):
+        request = ceremony.request
+        if (
+            request.action is not draft.action
+            or request.signer == context.name
+            or not is_awaited(context, ceremony)
+        ):
+            continue
+        review = review_ceremony(agent, ceremony, ArtifactSources(), directory)
+        with suppress(QuorumsealError):
+            check_may_approve(agent, draft_approval(agent, request, DEFAULT_APPROVAL_OPTIONS), request)
+            if {*request.artifacts} == {*draft.artifacts} and {
+                found.code for found in review.warnings
+            } <= own:
+                joinable.append(review)
+                continue
+        message = f"The open request by {request.signer} has other files or warnings. To review it, run:"
+        agent.warn(message, command=context.command(f"review {ceremony.release} {request_option(request)}"))
+    return joinable
+
+
+def _join(
+    context: CommandContext,
+    joined: Sequence[Review],
+    params: RequestParams,
+    draft: RequestDraft,
+    options: Options,
+) -> int:
+    """Approve colleagues' requests. Unless that completes a quorum, also send the signer's own request.
+
+    An open request already pauses the delivery, but its requester could cancel it or let it expire.
+    """
+    agent, review, choices = context.agent, joined[0], ApprovalOptions.of(options)
+    subject, digests = describe_request(review.request), [own.request.digest for own in joined]
+    approval = confirm_checks(context, draft_approval(agent, review.request, choices), review, choices)
+    draw_review(context.screen, context.record(params.release), context.viewer, digests[0], review.findings)
+    comment = obtain_consent(context, f"Approve {subject}{describe_approval([approval])}?", review, choices)
+    agent.sync()  # The requester may have canceled during the prompt.
+    for other in (other for other in joined if other.request.digest in agent.state.open_ceremonies):
+        approve_sent(agent, other.request, approval, other, comment)
+        if _is_approved(context, digests):
+            break
+    has_own = find_same_request(agent, params, draft.request) is not None
+    is_joined = any(approved_roles(agent, other.request) for other in joined)
+    if not (_is_approved(context, digests) or has_own or (is_joined and not _may_request(context, draft))):
+        own = send_request(agent, draft)
+        digests.append(own.digest)
+        if can_approve_as_requester(agent, own):
+            approve_sent(agent, own, approval, review, comment)
+    return context.finish(
+        params.release, f"You approved {subject}.", {"request": digests[0]}, requests=digests
+    )
+
+
+def _is_approved(context: CommandContext, digests: Sequence[str]) -> bool:
+    return any(
+        get_ceremony_state(digest, context.agent.state, context.agent.history).is_committed
+        for digest in digests
+    )
+
+
+def _may_request(context: CommandContext, draft: RequestDraft) -> bool:
+    try:
+        check_draft(context.agent, draft.request)
+    except QuorumsealError:
+        return False
+    return True
 
 
 def _choose_artifacts(

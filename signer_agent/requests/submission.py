@@ -6,7 +6,7 @@ release record.
 """
 
 from argparse import ArgumentParser, ArgumentTypeError
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import datetime
 from typing import Final
 
@@ -14,13 +14,11 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import FormatError
 from quorumseal.frozen import plain, replace
-from quorumseal.kernel.policy import Action, Rule
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Request
 from quorumseal.messages.formatting import quorum_text
-from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import ceremonies_of
-from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.artifact_transfer import upload_release
 from quorumseal.statements.calendar import Duration
 from quorumseal.statements.image_file_split import files_in, images_in
@@ -32,7 +30,7 @@ from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
 from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext, add_deadline_option
-from signer_agent.releases.release_argument import ReleaseId, describe_request
+from signer_agent.releases.release_argument import ReleaseId, describe_request, describe_requester
 from signer_agent.releases.suggestions import suggesting
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.review.approval import (
@@ -50,12 +48,13 @@ from signer_agent.review.approval import (
     sign_approval,
 )
 from signer_agent.review.local_artifacts import LocalArtifacts, check_approvable
-from signer_agent.review.review import review_request
-from signer_agent.signing.statements import check_draft, now, sign_draft, with_digest
+from signer_agent.review.log_findings import OTHER_REQUEST
+from signer_agent.review.rejection import draft_rejection
+from signer_agent.review.review import Review, review_request
+from signer_agent.signing.statements import check_draft, now, sign_and_send, sign_draft, with_digest
 
 _IMPLICITLY_ACCEPTED: Final = frozenset({"waiver", "lift"})
 """Warnings that the requester has already accepted by using ``--waive`` or ``--lift``."""
-_NOUNS: Final = {Action.BREAK_GLASS: "break-glass release", Action.REVOKE: "revocation"}
 _MAX_SHOWN_FILES: Final = 20
 
 
@@ -97,10 +96,10 @@ def _read_ticket(text: str) -> str | None:
         raise ArgumentTypeError(error.facts["detail"]) from None
 
 
-def can_approve_own_request(agent: Agent, request: Request) -> bool:
-    """Return whether the signer can approve their own request under the active policy."""
+def can_approve_as_requester(agent: Agent, request: Request) -> bool:
+    """Return whether the signer could approve a request even if they had made it themselves."""
     rule = agent.state.policy.find_rule(request.action, request.product)
-    is_person = request.on_behalf_of is None
+    is_person = agent.settings.name in agent.state.policy.persons
     return rule is not None and rule.requester_counts and is_person and bool(roles_in_quorum(agent, request))
 
 
@@ -119,44 +118,85 @@ def submit_request(
     earlier = find_same_request(agent, params, draft.request)
     request, subject = earlier or draft.request, describe_request(draft.request)
     if earlier is None:
-        with suggesting(agent, params.release):
-            check_draft(agent, request)
+        check_new_request(agent, params, request)
     elif earlier.digest not in agent.state.open_ceremonies:
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
         agent.resend(earlier)
-    may_approve = not options.no_approve and can_approve_own_request(agent, request)
+    may_approve = not options.no_approve and can_approve_as_requester(agent, request)
     approves = may_approve and not approved_roles(agent, request)
     if earlier is not None and not approves:
-        return _finish(context, params, request, f"You have already requested {subject}.")
+        return finish_request(context, params, request, describe_existing(context, request))
 
-    review = review_request(agent, request, files, params.evidence, directory)
-    _draw_request(context, params, request, review.findings)
-    check_approvable(files, None)
-    if params.uploads:
-        context.screen.line()
-        context.screen.line("The files will be uploaded. To keep them from the coordinator, add --no-upload.")
+    review = without_replaced(review_request(agent, request, files, params.evidence, directory), params)
+    draw_request(context, params, review, _heading(context, request))
     if not approves:
         context.screen.line()
         confirm(yes=options.yes)
-        return _finish(context, params, send_request(agent, draft), f"You requested {subject}.")
+        cancel_replaced(agent, params)
+        return finish_request(context, params, send_request(agent, draft), f"You requested {subject}.")
 
     choices = ApprovalOptions.of(options)
     approval = confirm_checks(context, draft_approval(agent, request, choices), review, choices)
-    noun, roles = _NOUNS.get(request.action, request.action), describe_approval([approval])
+    noun, roles = (
+        "revocation" if request.action is Action.REVOKE else request.action,
+        describe_approval([approval]),
+    )
     question = f"Request this {noun} and approve it{roles}?" if roles else f"Request and approve this {noun}?"
-    question = f"Approve this {noun}{roles}?" if earlier else question
+    comment = obtain_own_consent(
+        context, f"Approve this {noun}{roles}?" if earlier else question, review, choices
+    )
+    cancel_replaced(agent, params)
+    request = earlier or send_request(agent, draft)
+    approve_sent(agent, request, approval, review, comment)
+    result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
+    return finish_request(context, params, request, result)
+
+
+def describe_existing(context: CommandContext, request: Request) -> str:
+    """Return the sentence that says who has already made a request."""
+    who = "You have" if request.signer == context.name else f"{describe_requester(request)} has"
+    return f"{who} already requested {describe_request(request)}."
+
+
+def check_new_request(agent: Agent, params: RequestParams, draft: Request) -> None:
+    """Raise an error if the coordinator would refuse a request, even after those that it replaces end."""
+    with suggesting(agent, params.release):
+        check_draft(agent, draft, without=[ceremony.request.digest for ceremony in params.replaces])
+
+
+def without_replaced(review: Review, params: RequestParams) -> Review:
+    """Remove the warning about other open requests, if the new request replaces them."""
+    kept = (finding for finding in review.findings if not params.replaces or finding.code != OTHER_REQUEST)
+    return replace(review, findings=tuple(kept))
+
+
+def cancel_replaced(agent: Agent, params: RequestParams) -> None:
+    """Cancel the signer's own open requests that a new request replaces."""
+    for ceremony in params.replaces:
+        if ceremony.request.digest in agent.state.open_ceremonies:
+            sign_and_send(agent, draft_rejection(agent, ceremony, None, cancels=True))
+
+
+def obtain_own_consent(
+    context: CommandContext, question: str, review: Review, options: ApprovalOptions
+) -> str | None:
+    """Ask a requester to confirm their own approval, and return the reason to attach to it, if any."""
     # --reason describes the release and was written before the requester saw any warnings. It justifies the
     # warnings only if the requester also used --yes or --accept-warnings.
-    justification = options.reason if options.yes or choices.accepted_warnings else None
-    accepted = choices.accepted_warnings | _IMPLICITLY_ACCEPTED
-    consent_options = replace(choices, accepted_warnings=accepted, reason=justification)
-    comment = obtain_consent(context, question, review, consent_options)
-    request = earlier or send_request(agent, draft)
-    approval, review = replace(approval, request=request.digest), replace(review, request=request)
-    sign_approval(agent, approval, review, comment if review.warnings else None)
-    result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
-    return _finish(context, params, request, result)
+    justification = options.reason if options.yes or options.accepted_warnings else None
+    accepted = options.accepted_warnings | _IMPLICITLY_ACCEPTED
+    comment = obtain_consent(
+        context, question, review, replace(options, accepted_warnings=accepted, reason=justification)
+    )
+    return comment if review.warnings else None
+
+
+def approve_sent(
+    agent: Agent, request: Request, approval: Approval, review: Review, comment: str | None
+) -> None:
+    """Sign an approval that was drafted before its request was sent, and so before its digest was known."""
+    sign_approval(agent, replace(approval, request=request.digest), replace(review, request=request), comment)
 
 
 def _find_ratification_deadline(context: CommandContext, params: RequestParams) -> datetime | None:
@@ -165,54 +205,60 @@ def _find_ratification_deadline(context: CommandContext, params: RequestParams) 
     return context.agent.record(earlier, {}).verdict.ratify_by if earlier else None
 
 
-def _finish(context: CommandContext, params: RequestParams, request: Request, result: str) -> int:
+def finish_request(context: CommandContext, params: RequestParams, request: Request, result: str) -> int:
     """Upload the files and show the result. The upload comes last, so that it cannot block a signature."""
     if params.uploads:
         upload_release(context.agent.transport, request.digest, params.uploads)
         result += " The upload is complete."
     targets = plain(publication_targets(context.agent, request))
     return context.finish(
-        params.release, result, {"request": request.digest, "targets": targets}, request=request.digest
+        params.release, result, {"request": request.digest, "targets": targets}, requests=[request.digest]
     )
 
 
 def send_request(agent: Agent, draft: RequestDraft) -> Request:
     """Update a draft's timestamp to the current time, sign and send the draft, and return the request."""
     request = with_digest(replace(draft.request, signed_at=now()))
-    check_draft(agent, request)
+    if not agent.is_air_gapped:  # An air-gapped log has not changed, and lacks what was just signed.
+        check_draft(agent, request)
     agent.send(sign_draft(agent, request), draft.attachments)
     return request
 
 
-def _draw_request(
-    context: CommandContext, params: RequestParams, request: Request, findings: Sequence[Finding]
-) -> None:
-    """Draw a request's files, required approvals, deadline, and reason, followed by the local findings."""
-    screen, state = context.screen, context.agent.state
-    ratify_by = _find_ratification_deadline(context, params)
-    rule = state.policy.find_rule(request.action, request.product)
-    assert rule is not None  # noqa: S101 - the caller has checked that the policy allows this request
-    screen.say(Severity.WAITING, _heading(request, rule))
+def draw_request(context: CommandContext, params: RequestParams, review: Review, heading: str) -> None:
+    """Draw a new request's files, rule, deadline, and reason, followed by the local findings.
+
+    Raises:
+        UserFacingError: One of the files cannot be released.
+    """
+    screen, request = context.screen, review.request
+    screen.say(Severity.WAITING, heading)
     origin = [("Files from", params.origin)] if params.origin else []
-    screen.facts(facts := [*origin, *_facts(request, rule, state, ratify_by)])
+    terms = () if request.action is Action.BREAK_GLASS else _terms(context, params, request)
+    screen.facts(facts := [*origin, *_facts(request), *terms])
     if params.reason is not None:
         screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
-    draw_own_findings(screen, findings)
+    draw_own_findings(screen, review.findings)
+    check_approvable(review.files, None)
+    if params.uploads:
+        screen.line()
+        screen.line("The files will be uploaded. To keep them from the coordinator, add --no-upload.")
+    for replaced in params.replaces:
+        lost = f"This cancels your open request for {describe_request(replaced.request)}"
+        screen.say(Severity.WARNING, f"{lost}, which differs from this one. Its approvals are lost.")
 
 
-def _heading(request: Request, rule: Rule) -> str:
-    release, duration = ReleaseId.of(request), duration_text(rule.duration) if rule.duration else ""
+def _heading(context: CommandContext, request: Request) -> str:
+    rule = context.agent.state.policy.find_rule(request.action, request.product)
+    release, duration = ReleaseId.of(request), duration_text(rule.duration) if rule and rule.duration else ""
     return {
         Action.RELEASE: f"New release request: {release}",
-        Action.BREAK_GLASS: f"New break-glass request: {release}, valid for {duration}",
         Action.HOLD: f"New hold request: suspend {release} for {duration}",
         Action.REVOKE: f"New revocation request: permanently revoke {release}",
     }[request.action]
 
 
-def _facts(
-    request: Request, rule: Rule, state: LogState, ratify_by: datetime | None
-) -> Iterator[tuple[str, str]]:
+def _facts(request: Request) -> Iterator[tuple[str, str]]:
     notes = require_readable(request_notes(request))
     images = [shell_quote(image.address) for image in images_in(request.artifacts)]
     for label, names in (
@@ -230,19 +276,18 @@ def _facts(
         yield "Ticket", notes.ticket
     if request.on_behalf_of is not None:
         yield "On behalf of", request.on_behalf_of
-    settings = require_readable(state.settings) if request.action is Action.BREAK_GLASS else None
-    window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-") if settings else ""
-    veto = f", followed by a {window} veto window" if window and rule.veto else ""
-    yield "Requires", quorum_text(rule.quorum).capitalize() + veto
+
+
+def _terms(context: CommandContext, params: RequestParams, request: Request) -> Iterator[tuple[str, str]]:
+    rule, notes = (
+        context.agent.state.policy.find_rule(request.action, request.product),
+        require_readable(request_notes(request)),
+    )
+    yield "Requires", quorum_text(rule.quorum if rule else ()).capitalize()
+    ratify_by = _find_ratification_deadline(context, params)
     if ratify_by and ratify_by < notes.deadline:
         yield "Deadline", f"{time_text(ratify_by)}, when the break-glass release expires"
         last = time_text(notes.deadline)
         yield "If late", f"The release stops verifying, but approvers can still ratify it until {last}"
     else:
         yield "Deadline", time_text(notes.deadline)
-    if settings:
-        time_limit = duration_text(settings.report_within)
-        yield (
-            "Follow-up",
-            f"Submit an incident report within {time_limit}, and get the release ratified before it expires",
-        )

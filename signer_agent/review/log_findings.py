@@ -9,6 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
+from itertools import takewhile
 from typing import Final
 from unicodedata import normalize
 
@@ -30,12 +31,16 @@ from quorumseal.record.finding_types import (
 )
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.escalation import can_escalate, has_link
+from quorumseal.replay.vetoes import is_cancellation
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
 
+OTHER_REQUEST: Final = "other-request"
 REJECTED_BY_YOU: Final = "rejected-by-you"
 _LOOKALIKE_CHARACTERS: Final = str.maketrans("oli_-+", "011...")
 
@@ -71,6 +76,7 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
         if ceremony.request.digest == request.digest:
             yield from _find_missing_texts(ceremony, context)
             yield from _find_rejections(ceremony)
+            yield from _find_early_end(ceremony, at)
     if name := context.unlogged_objector:
         yield critical(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
     if request.waivers:
@@ -83,6 +89,8 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
     if context.vetoed_versions:
         versions = names_text(context.vetoed_versions)
         yield warning("rejected-before", f"Some of these files were vetoed as {request.product} {versions}")
+    if request.action is Action.BREAK_GLASS:
+        yield from _find_unusual_emergency(request, context.ceremonies)
     yield from _find_other_requests(request, context)
     yield from _find_revocations(request, context.revocations, at)
     if not any(ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies):
@@ -121,6 +129,22 @@ def _find_missing_texts(ceremony: CeremonyState, context: RequestContext) -> Ite
 def _find_rejections(ceremony: CeremonyState) -> Iterator[Finding]:
     if rejecting := ceremony.objectors:
         yield warning("rejected", f"{names_text(sorted(rejecting))} rejected this request")
+
+
+def _find_early_end(ceremony: CeremonyState, at: datetime) -> Iterator[Finding]:
+    """Warn if a hold or emergency has used up half of its time, which a requester can cause by backdating."""
+    until = ceremony.ceremony.until
+    if until and not ceremony.ending and until - at < at - ceremony.request.signed_at:
+        yield warning("ends-soon", f"The request is old, so its effect would end on {time_text(until)}")
+
+
+def _find_unusual_emergency(request: Request, ceremonies: Sequence[CeremonyState]) -> Iterator[Finding]:
+    if (request.notes or {}).get("vetoes"):
+        yield critical("vetoed-version", "This emergency would release a version that was vetoed")
+    earlier = takewhile(lambda ceremony: ceremony.request.digest != request.digest, ceremonies)
+    regular = (ceremony.request for ceremony in earlier if not ceremony.ending)
+    if not has_link(request) and any(can_escalate(request, other) for other in regular):
+        yield warning("not-linked", "Canceling the open request for these files would not end this emergency")
 
 
 def find_other_signers_warnings(
@@ -168,7 +192,7 @@ def _find_other_requests(request: Request, context: RequestContext) -> Iterator[
     if any(ceremony.is_committed for ceremony in differing):
         yield warning("other-release", "This version was already released with different files")
     elif any(ceremony.ending is None for ceremony in differing):
-        yield warning("other-request", "Another open request for this version has different files")
+        yield warning(OTHER_REQUEST, "Another open request for this version has different files")
     elif differing:
         message = "An earlier request for this version had different files"
         yield fact("earlier-request", message)
@@ -194,7 +218,8 @@ def _find_earlier_rejections(
         if isinstance(decision, Rejection) and decision.signer in earlier.objectors:
             reason = attached.reason(decision)
             details = (normalize("NFC", " ".join(reason.split())),) if reason else ()
-            message = f"{decision.signer} rejected an earlier request for this version"
+            verb = "canceled" if is_cancellation(decision) else "rejected"
+            message = f"{decision.signer} {verb} an earlier request for this version"
             if shares_files or reason in (MISSING_TEXT, UNREADABLE_TEXT):
                 yield warning("rejected-before", message, details)
             else:

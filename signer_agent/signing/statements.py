@@ -7,7 +7,7 @@ comment.
 
 import os
 from argparse import ArgumentTypeError
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import UTC, datetime
 from typing import TypeVar
 
@@ -36,14 +36,16 @@ def attach(content: bytes) -> Attachment:
     return Attachment.of(content, salt=os.urandom(SALT_BYTES))
 
 
-def check_draft(agent: Agent, draft: Statement, *, about: Request | None = None) -> None:
-    """Raise an error if the coordinator would refuse the draft.
+def check_draft(
+    agent: Agent, draft: Statement, *, about: Request | None = None, without: Collection[str] = ()
+) -> None:
+    """Raise an error if the coordinator would refuse the draft, once the requests in ``without`` have ended.
 
     Commands call this function before they prompt the user or unlock a key.
     """
-    check_admissible(
-        with_digest(draft, about=about), agent.listed_key(), agent.state, agent.history, at=now()
-    )
+    others = {digest: other for digest, other in agent.state.open_ceremonies.items() if digest not in without}
+    state = replace(agent.state, open_ceremonies=others)
+    check_admissible(with_digest(draft, about=about), agent.listed_key(), state, agent.history, at=now())
 
 
 def sign_and_send(

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reviews and approves a request that is in the log, for ``approve`` and for the commands that join one."""
+
+from collections.abc import Sequence
+
+from quorumseal.frozen import plain, replace
+from quorumseal.kernel.policy import Action
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import get_ceremony_state
+from quorumseal.terminal.record_screen import draw_review
+from quorumseal.terminal.summary_line import selector_text
+from signer_agent.releases.command_context import CommandContext
+from signer_agent.releases.last_reviewed import forget_reviewed, remember_reviewed
+from signer_agent.releases.release_argument import ReleaseId, describe_request
+from signer_agent.review.approval import (
+    ApprovalOptions,
+    approved_roles,
+    check_may_approve,
+    confirm_checks,
+    describe_accepted_warnings,
+    describe_approval,
+    draft_approval,
+    obtain_consent,
+    publication_targets,
+    sign_approval,
+)
+from signer_agent.review.emergency import (
+    check_files_are_proved,
+    choose_emergency,
+    describe_both,
+    draft_emergency_approval,
+    draft_regular_approval,
+    draw_consequences,
+    is_awaited,
+    review_with_partner,
+)
+from signer_agent.review.local_artifacts import ArtifactSources, check_approvable
+
+
+def choose_next(context: CommandContext, group: Sequence[CeremonyState]) -> CeremonyState:
+    """Return a group's emergency if that waits for the signer, or else its first request."""
+    emergency = choose_emergency(context, group)
+    if emergency is None or is_awaited(context, emergency):
+        return emergency or group[0]
+    return group[0] if is_awaited(context, group[0]) else emergency
+
+
+def approve(
+    context: CommandContext,
+    group: Sequence[CeremonyState],
+    sources: ArtifactSources,
+    options: ApprovalOptions,
+    directory: str,
+) -> int:
+    """Sign the approvals that one request, or a regular request and its emergency, lack from the signer.
+
+    Returns:
+        The command's exit code.
+    """
+    agent, ceremony = context.agent, choose_next(context, group)
+    request, release, subject = (
+        ceremony.request,
+        ReleaseId.of(ceremony.request),
+        describe_request(ceremony.request),
+    )
+    is_emergency, approved = request.action is Action.BREAK_GLASS, approved_roles(agent, request)
+    has_all_roles = is_emergency or options.roles <= approved
+    if approved and has_all_roles and (ceremony.ending is None or ceremony.is_committed):
+        return context.finish(release, f"You have already approved {subject}.", requests=[request.digest])
+    context.check_open(ceremony)
+    draft = draft_approval(agent, request, replace(options, roles=frozenset()) if is_emergency else options)
+    check_may_approve(agent, draft, request)
+
+    review, regular = review_with_partner(agent, ceremony, sources, directory)
+    record = context.record(release)
+    draw_review(context.screen, record, context.viewer, request.digest, review.findings)
+    remember_reviewed(context, group[0].request)
+    which = selector_text(record, record.request(request.digest))
+    check_approvable(review.files, context.command(f"reject {release.argument}{which} --reason TEXT"))
+    also = None
+    if is_emergency:
+        check_files_are_proved(regular)
+        draft = draft_emergency_approval(context, review, options)
+        draw_consequences(context, request, regular)
+        also = draft_regular_approval(context, request, regular, options) if len(group) > 1 else None
+        question = describe_both("Approve", draft, also)
+    else:
+        draft = confirm_checks(context, draft, review, options)
+        question = f"Approve {subject}{describe_approval([draft])}?"
+    comment = obtain_consent(context, question, review, options)
+
+    # If the regular approval completes the release, the emergency would only use up the quota.
+    if also and regular:
+        sign_approval(agent, also, regular, comment)
+    if also and get_ceremony_state(also.request, agent.state, agent.history).is_committed:
+        subject = f"{release} as a regular release"
+    else:
+        sign_approval(agent, draft, review, comment)
+    forget_reviewed(context, request)
+    more = {"findings": plain(review.findings), "targets": plain(publication_targets(agent, request))}
+    result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
+    return context.finish(release, result, more, requests=[request.digest])

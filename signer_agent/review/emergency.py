@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ``break-glass``, ``review``, and ``approve`` say and sign for an emergency and its regular request.
+
+One confirmation can sign both approvals. Each names its own request, and is checked against its own rule. The
+regular approval is permanent, so the question spells it out, and it is left out whenever the regular request
+asks for more than the emergency does.
+"""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+from typing import Final
+
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.messages.formatting import quorum_text
+from quorumseal.record.severity import Severity
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.replay.escalation import find_partner
+from quorumseal.rules.delivery import REASONS, DeliveryReason, predict_emergency
+from quorumseal.rules.pending_approvers import invited_approvers
+from quorumseal.statements.notes import require_readable
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.times import duration_text, time_text
+from signer_agent.agent import Agent
+from signer_agent.releases.command_context import CommandContext
+from signer_agent.releases.release_argument import ReleaseId, describe_requester
+from signer_agent.replica.errors import explain
+from signer_agent.review.approval import (
+    ApprovalOptions,
+    approved_roles,
+    check_may_approve,
+    confirm_checks,
+    describe_approval,
+    describe_targets,
+    draft_approval,
+    roles_in_quorum,
+)
+from signer_agent.review.evidence import read_evidence
+from signer_agent.review.local_artifacts import ArtifactSources
+from signer_agent.review.review import Review, gather_requested_files, review_ceremony, review_request
+
+_NEEDS_GO_AHEAD: Final = {
+    DeliveryReason.MANUAL: "the target is manual",
+    DeliveryReason.WINDOW: "the veto window is two hours or longer",
+}
+
+
+def review_with_partner(
+    agent: Agent, ceremony: CeremonyState, sources: ArtifactSources, directory: str
+) -> tuple[Review, Review | None]:
+    """Return the review of a logged request, and for an emergency also the review of its regular request."""
+    request = ceremony.request
+    partner = find_partner(ceremony, ceremonies_of(agent.history, request.product, request.version))
+    if partner is None:
+        return review_ceremony(agent, ceremony, sources, directory), None
+    files = gather_requested_files(agent, ceremony, sources, directory)
+    regular = review_request(agent, partner.request, files, read_evidence(agent, partner), directory)
+    return review_request(agent, request, files, read_evidence(agent, ceremony), directory, regular), regular
+
+
+def check_files_are_proved(regular: Review | None) -> None:
+    """Require the signer's own copies of the files if a CI job's token cannot be checked.
+
+    A malicious coordinator could otherwise forge the job's request, and have people sign its files.
+    """
+    if regular is None or regular.job_error is None:
+        return
+    own = {file.artifact for file in regular.files.hashed if not file.is_downloaded}
+    images = {subject for image in regular.files.images for subject in image.requested.subjects}
+    if not own | images >= {*regular.request.artifacts}:
+        reason = f"Nothing proves that CI built these files. {regular.job_error.reason}"
+        next_step = "Nothing was signed. Build the files yourself, and list your copies after the release."
+        raise UserFacingError(regular.job_error.code, reason, next_step)
+
+
+def draft_emergency_approval(context: CommandContext, review: Review, options: ApprovalOptions) -> Approval:
+    """Return the approval of an emergency. ``--role`` may name roles that only the regular rule has."""
+    own = replace(options, roles=options.roles & roles_in_quorum(context.agent, review.request))
+    return confirm_checks(context, draft_approval(context.agent, review.request, own), review, own)
+
+
+def draft_regular_approval(
+    context: CommandContext, emergency: Request, regular: Review | None, options: ApprovalOptions
+) -> Approval | None:
+    """Return the regular approval to sign along with an emergency, or say why there is none."""
+    agent = context.agent
+    if regular is None or options.yes:
+        return None
+    request, rule = regular.request, agent.state.policy.find_rule(Action.RELEASE, emergency.product)
+    is_logged = bool(agent.history.find(index_keys.statement(request.digest)))
+    is_excluded = context.name in request.requesters and not (rule and rule.requester_counts)
+    has_ended = is_logged and request.digest not in agent.state.open_ceremonies
+    if is_excluded or has_ended or not roles_in_quorum(agent, request) or approved_roles(agent, request):
+        return None
+    why = "The regular request has a waiver or a lift that the emergency lacks"
+    if not request.lifts and request.waivers <= emergency.waivers:
+        try:
+            draft = draft_approval(agent, request, options)
+            if is_logged:
+                check_may_approve(agent, draft, request)
+            return confirm_checks(context, draft, regular, options)
+        except QuorumsealError as error:
+            if error.code == "usage.arguments":
+                raise
+            why = explain(error).reason.removeprefix("Nothing was signed, because ")
+    context.screen.say(Severity.FACT, f"You will sign only the emergency. {why[0].upper()}{why[1:]}.")
+    return None
+
+
+def describe_both(verb: str, emergency: Approval, regular: Approval | None) -> str:
+    """Return the question that asks for the approval of an emergency, and possibly of its regular request."""
+    also = f" This is also your permanent, regular approval{describe_approval([regular])}." if regular else ""
+    return f"{verb} the emergency release{describe_approval([emergency])}?{also}"
+
+
+def draw_consequences(context: CommandContext, emergency: Request, regular: Review | None) -> None:
+    """Say what an emergency needs, where it will and will not be published, and what must follow."""
+    screen, state = context.screen, context.agent.state
+    rule, settings = (
+        state.policy.find_rule(emergency.action, emergency.product),
+        require_readable(state.settings),
+    )
+    if rule is None or rule.duration is None:
+        return
+    requires = quorum_text(rule.quorum).capitalize()
+    if rule.veto and settings.veto_window:
+        window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-")
+        requires += f", followed by a {window} veto window unless everyone has answered"
+    facts, predicted = [("Requires", requires)], predict_emergency(emergency, state)
+    if targets := [
+        target for target, reason in predicted.items() if reason in (None, DeliveryReason.WITNESS)
+    ]:
+        facts.append(("Publishes", f"To {describe_targets(targets)}. An upload cannot be undone."))
+    ratifiers = _describe_ratifiers(context, emergency, regular)
+    facts.append(("Afterward", _describe_follow_up(emergency.signed_at + rule.duration, ratifiers, context)))
+    screen.line()
+    screen.facts(facts)
+    for warning in _find_warnings(context, emergency, regular, ratifiers):
+        screen.say(Severity.WARNING, warning)
+
+
+def _describe_follow_up(until: datetime, ratifiers: str, context: CommandContext) -> str:
+    report_within = duration_text(require_readable(context.agent.state.settings).report_within)
+    return (
+        f"It stops verifying on {time_text(until)}, unless it has the regular approval of {ratifiers}. "
+        f"An incident report is due within {report_within}."
+    )
+
+
+def _describe_ratifiers(context: CommandContext, emergency: Request, regular: Review | None) -> str:
+    """Name the people who have yet to approve the regular request, unless there is a choice among them."""
+    state = context.agent.state
+    rule = state.policy.find_rule(Action.RELEASE, emergency.product)
+    quorum = rule.quorum if rule else ()
+    names = {signer.name for signer in state.policy.signers if signer.roles & {need.role for need in quorum}}
+    ceremony = state.open_ceremonies.get(regular.request.digest if regular else "")
+    missing = names - {signed.decision.signer for signed in (ceremony.decisions if ceremony else ())}
+    is_known = missing and len(names) == count_seats(quorum)
+    return names_text(sorted(missing), you=context.name) if is_known else "its full quorum"
+
+
+def _find_warnings(
+    context: CommandContext, emergency: Request, regular: Review | None, ratifiers: str
+) -> Iterator[str]:
+    state, release = context.agent.state, ReleaseId.of(emergency)
+    predicted, until_ratified = (
+        predict_emergency(emergency, state),
+        f"until it has the regular approval of {ratifiers}",
+    )
+    for target, reason in predicted.items():
+        place = describe_targets([replace(target, manual=None)])
+        if reason in _NEEDS_GO_AHEAD:
+            publish = f'until an approver runs "quorumseal publish {release.argument}"'
+            yield f"It will NOT be published to {place} {publish}, because {_NEEDS_GO_AHEAD[reason]}."
+        elif reason and reason is not DeliveryReason.WITNESS:
+            yield f"It will NOT be published to {place} {until_ratified}, because {REASONS[reason][1]}."
+    if DeliveryReason.WITNESS in predicted.values():
+        wait = f'keep "quorumseal wait {release.argument}" running until the veto window has ended'
+        yield f"It will NOT be published while every witness's computer is off, so {wait}."
+    if any(emergency.product in key.products for key in state.policy.release_keys):
+        yield f"It will lack the release key's signature, which GPG and cosign need, {until_ratified}."
+    source = regular.request if regular else emergency
+    expects_job = require_readable(state.settings).job_of(emergency.product) or source.on_behalf_of
+    if expects_job and not (regular and regular.is_by_job) and source.signer != context.name:
+        yield f"These files come from {describe_requester(source)}, and nothing proves that CI built them."
+
+
+def choose_emergency(context: CommandContext, group: Sequence[CeremonyState]) -> CeremonyState | None:
+    """Return the oldest open emergency in a group that waits for the signer, or else the oldest one.
+
+    A group has several emergencies only if two people escalated at the same moment. They are equivalent.
+    """
+    emergencies = [ceremony for ceremony in group if ceremony.request.action is Action.BREAK_GLASS]
+    return next(
+        (own for own in emergencies if is_awaited(context, own)), emergencies[0] if emergencies else None
+    )
+
+
+def is_awaited(context: CommandContext, ceremony: CeremonyState) -> bool:
+    """Return whether an open request still needs approvals, and the signer could give one."""
+    invited = invited_approvers(ceremony, context.agent.state).values()
+    return any(context.name in names for names in invited) and not approved_roles(
+        context.agent, ceremony.request
+    )
