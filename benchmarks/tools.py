@@ -129,7 +129,7 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
             for tool in tools
         }
         acme.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
-        acme.run("bob", "approve widget@1.0 --yes")
+        acme.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
         published = acme.computer(OPERATOR) / "web"
         wait_until("the directories are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
         _run_target(right, "1.0", "--withdraw")

@@ -94,7 +94,7 @@ def _release(team: ProcessOrg) -> None:
     team.run("alice", "revoke widget@1.1 --reason 'It loses data.' --yes")
     for name in ("bob", "carol"):
         if team.state("1.1") != "revoked":
-            team.run(name, "approve widget@1.1 --yes")
+            team.run(name, "revoke widget@1.1 --reason 'It loses data.' --yes")
     team.release("1.2", approvers="bob")
     team.publish("--status")
 

@@ -397,7 +397,7 @@ def the_registry_refuses_to_withdraw_a_revoked_release(site: AlertHarness) -> It
     publisher = team.spawn("publisher", "agent run")
     site.wait_for_delivery("1.0", "delivered")
     team.run("alice", "revoke widget@1.0 --reason Broken --yes")
-    team.run("bob", "approve widget@1.0 --yes")
+    team.run("bob", "revoke widget@1.0 --reason Broken --yes")
     site.wait_for_delivery("1.0", "not-withdrawn")
     publisher.kill()
     skip_time(team, timedelta(hours=2))

@@ -92,7 +92,7 @@ def test_a_new_trust_file_learns_of_a_revocation_by_default(deployment: Deployme
     with deployment.running_caddy():
         assert team.verify("1.0").exit == 0
         team.run("alice", "revoke widget@1.0 --reason backdoor --yes")
-        team.run("bob", "approve widget@1.0 --yes")
+        team.run("bob", "revoke widget@1.0 --reason backdoor --yes")
         eventually(lambda: team.verify("1.0").code == "release.revoked")
 
     Path(consumer, "trust.status.json").unlink()

@@ -56,9 +56,8 @@ def revoke_release(organization: RecoveryScenario) -> None:
 
 def revoke(organization: RecoveryScenario, revoked: Commit, signers: list[Member]) -> None:
     organization.tell(f"{list_names(signers)} revoke version {revoked.version}.", "revocation")
-    organization.run(signers[0], f"revoke widget@{revoked.version} --reason vulnerable --yes")
-    for approver in signers[1:]:
-        organization.run(approver, f"approve widget@{revoked.version} --yes")
+    for signer in signers:
+        organization.run(signer, f"revoke widget@{revoked.version} --reason vulnerable --yes")
     organization.model.record_commit(revoked.version, signers, is_release=False)
     revoked.expectation = Expectation.REVOKED
 

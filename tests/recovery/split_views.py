@@ -163,13 +163,14 @@ class _Attack:
         elif stop is Stop.VETO_OF_DECOY:
             colleague = self._administrators[0]
             (organization.machines.directory(colleague.laptop) / artifact_name(version)).write_text("decoy")
-            organization.run(colleague, f"request widget@{version} {artifact_name(version)}", types_yes=True)
+            command = f"request widget@{version} {artifact_name(version)} --accept-warnings other-request"
+            organization.run(colleague, command, types_yes=True)
 
     def sign_stop(self, coordinator: HostileCoordinator) -> list[Member]:
         """Have the administrators sign the stop, and return its signers."""
         organization, release, stop = self._organization, f"widget@{self.version}", self._stop
         count = {Stop.REVOCATION: 3, Stop.HOLD: 2, Stop.REMOVAL: 2}.get(stop, 1)
-        first, *others = signers = self._administrators[-count:]
+        signers = self._administrators[-count:]
         organization.tell(
             f"The log forks. One branch gets a {stop}, from {list_names(signers)}.", f"hidden {stop}"
         )
@@ -180,13 +181,12 @@ class _Attack:
             organization.issue_trust_file(signers[-1], "new-trust.json")
         elif stop.follows_release:
             command = "revoke" if stop is Stop.REVOCATION else "hold"
-            answer = organization.run(first, f"{command} {release} --reason vulnerable --yes")
-            for approver in others:
-                answer = organization.run(approver, f"approve {release} --yes")
+            for signer in signers:
+                answer = organization.run(signer, f"{command} {release} --reason vulnerable --yes")
         else:
             request = coordinator.ceremonies()[-1].request.digest
             answer = organization.run(
-                first, f"reject {release} --request {request} --reason suspicious --yes"
+                signers[0], f"reject {release} --request {request} --reason suspicious --yes"
             )
         # Any screen but the expected warning counts as a promise, so new wording cannot disable the test.
         self._was_confirmed_at_once = "Not confirmed yet" not in answer.text

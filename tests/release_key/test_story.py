@@ -37,7 +37,7 @@ def test_the_setup_steps_that_create_prints_work_and_a_revocation_withdraws_the_
     subprocess.run(["sh", "-ec", script], cwd=downloads, env=environment, check=True)
 
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
-    team.run("bob", "approve widget@1.0 --yes")
+    team.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
     eventually(lambda: not published.exists())
 
 

@@ -22,7 +22,7 @@ def test_running_agents_confirm_a_policy_a_veto_and_a_revocation(team: ProcessOr
     assert team.run("carol", "show widget@1.1 --json").json["confirmed"] is True
 
     team.run("alice", "revoke widget@1.0 --reason Broken. --yes")
-    team.run("carol", "approve widget@1.0 --yes", exit_code=None)
+    team.run("carol", "revoke widget@1.0 --reason Broken. --yes", exit_code=None)
     team.run("carol", "wait --confirmed")
     assert team.run("carol", "show widget@1.0 --json").json["confirmed"] is True
     assert "no rule violations" in team.run("carol", "audit check", exit_code=None).text

@@ -143,8 +143,8 @@ def test_a_break_glass_release_verifies_with_the_old_trust_file_after_the_coordi
     team.serve("new")
     for line, name in re.findall(r"((\w+)@acme@\S+)", shown):
         team.run(name, f"join {line} --yes")
-    team.run("alice", f"break-glass widget@1.1 {team.build('1.1')} --reason 'Fixes a hole' --yes")
-    team.run("bob", "approve widget@1.1 --yes")
+    for name in "alice", "bob":
+        team.run(name, f"break-glass widget@1.1 {team.build('1.1')} --reason 'Fixes a hole' --yes")
     team.run("alice", "wait widget@1.1", exit_code=None)
     for version, options in (("1.1", "--allow-break-glass"), ("1.0", "")):
         team.publish(f"widget@{version}")

@@ -16,8 +16,9 @@ PAST_ITS_END: Final = timedelta(days=3, hours=1)
 
 
 def break_glass(team: ProcessOrg, version: str) -> None:
-    team.run("alice", f"break-glass widget@{version} {team.build(version)} --reason 'Logins fail.' --yes")
-    assert "If no one vetoes it" in team.run("bob", f"approve widget@{version} --yes").text
+    line = f"break-glass widget@{version} {team.build(version)} --reason 'Logins fail.' --yes"
+    team.run("alice", line)
+    assert "unless someone vetoes it" in team.run("bob", line).text
 
 
 def test_a_break_glass_release_is_published_unless_vetoed_and_expires_unless_ratified(
@@ -59,7 +60,7 @@ def test_a_ratified_break_glass_release_verifies_as_fully_approved(team: Process
     team.publish("widget@1.0")
 
     team.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
-    team.run("alice", "request widget@1.0 --yes")
+    team.run("alice", "approve widget@1.0 --yes")  # With --yes, break-glass approved only the emergency.
     verdict = team.run("bob", "approve widget@1.0 --yes --json").json["record"]["verdict"]
     assert verdict["validity"] == "provisional"
     assert "A certificate had expired." in team.run("carol", "approve widget@1.0 --yes").text

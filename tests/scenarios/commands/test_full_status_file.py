@@ -31,7 +31,7 @@ def health(metrics: str) -> tuple[int, list[Any]]:
 
 def revoke(team: ProcessOrg, version: str) -> None:
     team.run("alice", f"revoke widget@{version} --reason Broken --yes")
-    team.run("bob", f"approve widget@{version} --yes")
+    team.run("bob", f"revoke widget@{version} --reason Broken --yes")
 
 
 def verdicts(team: ProcessOrg, versions: str) -> list[str | None]:

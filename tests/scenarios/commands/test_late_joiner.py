@@ -27,6 +27,6 @@ def test_a_late_joiner_approves_a_new_release_and_revokes_an_old_release(tmp_pat
         team.release("3", approvers="dave bob carol")
 
         team.run("dave", "revoke widget@1 --reason Broken --yes")
-        team.run("alice", "approve widget@1 --yes")
+        team.run("alice", "revoke widget@1 --reason Broken --yes")
         assert team.state("1", "dave") == "revoked"
         assert "no rule violations" in team.run("dave", "audit check", exit_code=None).text

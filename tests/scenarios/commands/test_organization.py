@@ -98,8 +98,11 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     [line] = re.findall(r"carol@acme@\S+", team.run("bob", "key block carol --yes").out)
     asked = team.run("alice", "revoke widget@1.2 --reason 'In doubt' --yes")
     assert "! widget 1.2 is still valid" in asked.text
-    assert asked.text.endswith("Call bob and ask them to run: quorumseal approve widget@1.2")
-    revoked, sign = team.run("bob", "approve widget@1.2 --yes"), "quorumseal policy sign --since TIME"
+    assert asked.text.endswith("Call bob and ask them to run: quorumseal revoke widget@1.2 --reason TEXT")
+    revoked, sign = (
+        team.run("bob", "revoke widget@1.2 --reason 'In doubt' --yes"),
+        "quorumseal policy sign --since TIME",
+    )
     assert revoked.text.endswith(sign)
     give_status(team, revoked)
     assert team.verify("1.2").code == "release.revoked"

@@ -49,7 +49,7 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
     assert acme.verify("1.0").exit == 3
 
 
-def test_a_rejected_canceled_or_superseded_request_loses_its_approvals(acme: ProcessOrg) -> None:
+def test_a_rejected_canceled_or_replaced_request_loses_its_approvals(acme: ProcessOrg) -> None:
     acme.release("1.0", approvers="")
     acme.run("bob", "reject widget@1.0 --reason 'It loses rows.' --yes")
     assert "rejected by bob" in acme.run("carol", "approve widget@1.0 --yes", exit_code=3).text
@@ -57,10 +57,10 @@ def test_a_rejected_canceled_or_superseded_request_loses_its_approvals(acme: Pro
 
     acme.release("1.1", approvers="bob")
     mended = f"request widget@1.1 {acme.build('1.1', 'mended')} --yes"
-    assert "--supersede" in acme.run("alice", mended, exit_code=3).text
-    acme.run("alice", f"{mended} --supersede")
+    assert "quorumseal cancel widget@1.1 --request" in acme.run("alice", mended, exit_code=3).text
+    acme.confirm("alice", mended.removesuffix(" --yes"))
     first, second = acme.run("carol", "approve widget@1.1 --yes --json").json["record"]["requests"]
-    assert (first["end_reason"], second["is_open"]) == ("superseded", True)
+    assert (first["end_reason"], second["is_open"]) == ("cancelled", True)
     assert [name for seat in second["roles"] for name in seat["pending_approvers"]] == ["bob"]
 
     acme.run("alice", "cancel widget@1.1 --yes")

@@ -28,7 +28,10 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
     acme.publish("--status")
     assert verified(acme) == (0, None)
 
-    assert "is on hold until" in acme.run("carol", "approve widget@1.0 --yes").text
+    assert (
+        "is on hold until"
+        in acme.run("carol", "hold widget@1.0 --reason 'We look into a report.' --yes").text
+    )
     assert acme.run("alice", "fetch widget@1.0", exit_code=4).code == "release.held"
     acme.publish("--status")
     assert verified(acme) == (4, "release.held")
@@ -44,7 +47,9 @@ def test_a_revoked_release_no_longer_verifies_and_no_command_shows_it_as_publish
     status = acme.computer("consumer") / "status.json"
     before = status.read_bytes()
     acme.run("bob", "revoke widget@1.0 --reason 'It deletes the cache.' --yes")
-    approved = acme.run("carol", "approve widget@1.0 --yes").text.partition("You approved")[2]
+    approved = acme.run("carol", "revoke widget@1.0 --reason 'It deletes the cache.' --yes").text.partition(
+        "You approved"
+    )[2]
     answers = [
         acme.run("alice", "list"),  # Her agent last saw the release as valid.
         acme.run("alice", "show widget@1.0", exit_code=None),

@@ -99,7 +99,7 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
         repair(auditor, "The tag latest of npm:@acme/widget was moved back to an earlier release.")
         assert auditor.findings(exit_code=0) == []
         team.run("bob", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
-        team.run("alice", "approve widget@1.0.0 --yes")
+        team.run("alice", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         for file in index.packages.glob("widget-1.0.0*"):
             file.unlink()
         repair(auditor, "The version 1.0.0 of npm:@acme/widget was revoked, but is still served.")

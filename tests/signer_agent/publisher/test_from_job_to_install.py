@@ -117,7 +117,7 @@ def test_approved_ci_artifacts_reach_pypi_npm_and_a_web_server_and_are_withdrawn
         # The log does not have the earlier version, so the publisher could not move this tag by itself.
         assert run_program(home, "npm", "dist-tag", "add", "@acme/widget@0.9.0", "latest").exit == 0
         team.run("bob", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
-        team.run("alice", "approve widget@1.0.0 --yes")
+        team.run("alice", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         publisher.wait_for(
             "The revoked widget 1.0.0 may still be at widget-pypi",
             "Withdrew the revoked widget 1.0.0 from widget-npm",

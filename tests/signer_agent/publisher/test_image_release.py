@@ -73,7 +73,7 @@ def wait_for(team: ProcessOrg, outcome: str) -> None:
 
 def revoke(team: ProcessOrg) -> None:
     team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
-    team.run("bob", "approve widget@1.0 --yes")
+    team.run("bob", "revoke widget@1.0 --reason Backdoor. --yes")
     wait_for(team, "Withdrew")
 
 

@@ -90,7 +90,7 @@ def release(team: ProcessOrg, version: str) -> tuple[dict[str, Any], bytes]:
 
 def revoke(team: ProcessOrg, version: str) -> None:
     team.run("alice", f"revoke widget@{version} --reason 'It has a backdoor.' --yes")
-    team.run("bob", f"approve widget@{version} --yes")
+    team.run("bob", f"revoke widget@{version} --reason 'It has a backdoor.' --yes")
 
 
 def installed(registry: NpmRegistry, directory: Path, name: str = "widget") -> dict[str, str]:

@@ -83,7 +83,7 @@ class PublisherDeployment:
         self.org.run("alice", f"revoke widget@{version} --reason broken --yes")
         (self.registry / "allowed" / version).unlink()
         for name in "bob", "carol":
-            self.org.run(name, f"approve widget@{version} --yes", exit_code=None)
+            self.org.run(name, f"revoke widget@{version} --reason broken --yes", exit_code=None)
 
     def deliveries(self, *versions: str) -> dict[str, Delivery]:
         """Return what Alice's copy of the log says about the deliveries."""
