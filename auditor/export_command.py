@@ -27,8 +27,7 @@ from auditor.log_source import (
     compare_with,
     open_audit,
 )
-from auditor.log_verification.context import AuditContext, Period
-from auditor.log_verification.formatting import find_request, request_of, statement_noun
+from auditor.log_verification.context import AuditContext
 from auditor.log_verification.split_views import check_split_view_proofs
 from auditor.pack import (
     PAGES,
@@ -40,6 +39,8 @@ from auditor.pack import (
 )
 from auditor.queries.summary import AuditSummary, summary_json, verdict_of
 from auditor.screens import draw_coverage
+from quorumseal.audit.formatting import find_request, request_of, statement_noun
+from quorumseal.audit.period import Period
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry

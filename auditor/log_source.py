@@ -10,9 +10,6 @@ from pathlib import Path
 
 from auditor.log_verification.context import (
     AuditContext,
-    Period,
-    read_end,
-    read_start,
 )
 from auditor.log_verification.coordinator_violations import Violation
 from auditor.log_verification.replay import Replay
@@ -23,6 +20,7 @@ from auditor.log_verification.split_views import (
 )
 from auditor.log_verification.temporary_store import open_temporary_store
 from auditor.pack import read_manifest, read_pack
+from quorumseal.audit.period import Period, read_end, read_start
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, format_timestamp
@@ -88,7 +86,7 @@ def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
     else:
         parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
     parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
-    about = "month, day, or time to include, such as 2027-01 or 2027-01-31 (UTC)"
+    about = "quarter, month, day, or time to include, such as 2027-Q1, 2027-01, or 2027-01-31 (UTC)"
     parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
     parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
     add_agent_options(parser)

@@ -18,8 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Annotated, Final, TextIO
 
-from auditor.log_verification.context import AuditContext, Period
-from auditor.log_verification.temporary_store import AttachmentKind
+from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES, SAMPLE
 from auditor.queries.releases_report import (
     describe_release,
@@ -27,13 +26,15 @@ from auditor.queries.releases_report import (
     record_of,
     releases_in,
 )
-from auditor.queries.rows import AuditRow, write_csv
 from auditor.queries.summary import (
     AuditSummary,
     run_exception_queries,
     summarize,
     summary_json,
 )
+from quorumseal.audit.period import Period
+from quorumseal.audit.rows import AuditRow, write_csv
+from quorumseal.audit.statement_index import AttachmentKind
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
-from auditor.queries.rows import AuditRow
 from auditor.queries.summary import LIMITS, AuditSummary, find_gaps, verdict_of
-from quorumseal.pages.audit_exceptions import AuditNote
+from quorumseal.audit.rows import AuditRow
+from quorumseal.pages.audit import AuditNote
 from quorumseal.pages.organization import OrganizationView
 from quorumseal.pages.release import ReleaseView
 from quorumseal.pages.release_list import ReleaseRow, add_up, row_of
@@ -65,11 +65,4 @@ class PackPageWriter:
         (self._directory / self._frame.address(name)).write_bytes(render(name, self._frame, **values))
 
     def _note(self, row: AuditRow) -> AuditNote:
-        return AuditNote(
-            at=row.at,
-            severity=row.severity,
-            message=row.message,
-            details=row.details,
-            wrote=row.wrote,
-            release=self._rows.get(str(row.cells.get("release", ""))),
-        )
+        return AuditNote.of(row, self._rows)

@@ -11,11 +11,11 @@ from auditor.log_source import LogSource, SourceOptions, add_source_options, ope
 from auditor.log_verification.context import AuditContext
 from auditor.pack import SizeOption, add_size_option
 from auditor.queries.catalog import QUERIES, SAMPLE, SIGNED
-from auditor.queries.keys_report import list_signed
+from auditor.queries.people_report import list_signed
 from auditor.queries.releases_report import draw_sample
-from auditor.queries.rows import AuditRow, write_csv
 from auditor.queries.summary import coverage_json, find_gaps
 from auditor.screens import draw_coverage, draw_rows
+from quorumseal.audit.rows import AuditRow, write_csv
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
@@ -28,7 +28,7 @@ _QUERIES: Final = {name: query for name, (query, _) in QUERIES.items()} | {
 _ARGUMENT_NAMES: Final = {"signed": "NAME", "sample": "SEED"}
 
 ABOUT: Final = "Verify the log, and then run one of these queries:\n\n" + "\n".join(
-    f"  {name + ' ' + _ARGUMENT_NAMES.get(name, ''):14}{query.description}"
+    f"  {name + ' ' + _ARGUMENT_NAMES.get(name, ''):16}{query.description}"
     for name, query in _QUERIES.items()
 )
 

@@ -8,8 +8,8 @@ from typing import Final
 from auditor.log_source import LogSource
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
-from auditor.queries.rows import AuditRow
 from auditor.queries.summary import LIMITS, AuditSummary, find_gaps, verdict_of
+from quorumseal.audit.rows import AuditRow
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP

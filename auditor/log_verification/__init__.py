@@ -8,6 +8,5 @@ example by ending a request early. ``coordinator_violations`` detects such rule 
 A single log cannot reveal that other people were shown a different history, which is called a split view.
 ``split_views`` therefore compares the log with other people's files, using the log's Merkle trees.
 
-``context`` combines the results with the period that the auditor selected. ``formatting`` describes requests,
-statements, and errors for the messages.
+``context`` combines the results with the period that the auditor selected.
 """

@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import date, datetime
 from typing import Final
 
-from auditor.log_verification.formatting import (
+from quorumseal.audit.formatting import (
     ending_text,
     reason_text,
     release_in,
@@ -115,12 +115,12 @@ class ViolationDetector:
                 f"ended {about} as {ending_text(recorded)}, although the request {actual}",
             )
         elif due is not None:
-            code, message = "committed", f"approved {about}, although the request was {ending_text(due)}"
+            code, message = "approved", f"approved {about}, although the request was {ending_text(due)}"
         elif until := commits_at(ceremony, before):
             code = "veto-window"
             message = f"approved {about}, although it could be vetoed until {time_text(until)}"
         else:
-            code, message = "committed", f"approved {about} using an approval from a blocked key"
+            code, message = "approved", f"approved {about} using an approval from a blocked key"
         self._add(code, f"The coordinator {message}", entry.at, before.size)
 
     def report_invalid_note(self, error: QuorumsealError, entry: Entry, before: LogState) -> None:
@@ -188,9 +188,7 @@ class ViolationDetector:
                 self._reported.add(name)
                 about = request_text(ceremony.request)
                 if due is EndReason.COMMITTED:
-                    message = (
-                        f"The coordinator withheld the commit entry for {about}, which had reached quorum"
-                    )
+                    message = f"The coordinator withheld the approval of {about}, which had reached quorum"
                     self._add("withheld", message, at, position)
                 else:
                     message = (

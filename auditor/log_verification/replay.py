@@ -3,23 +3,17 @@
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime
-from enum import StrEnum
 from typing import Final
 
 from auditor.log_verification.coordinator_violations import ViolationDetector
-from auditor.log_verification.formatting import request_of
-from auditor.log_verification.temporary_store import (
-    AttachmentKind,
-    AttachmentReference,
-    TemporaryStore,
-)
+from auditor.log_verification.temporary_store import TemporaryStore
+from quorumseal.audit.statement_index import audit_keys_of, references_of
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
 from quorumseal.kernel.log_proofs import load_note_key
-from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
+from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.proofs.log.signed_note import open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.log_state import LogState, StagedEntry, apply_note, stage_entry, start_log
@@ -29,32 +23,14 @@ from quorumseal.rpc.transfer_files import Item, SplitViewProof
 from quorumseal.rpc.transport import LogPage, split_into_pages
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import (
-    DecisionNotes,
-    Extension,
     KeyBlock,
-    Receipt,
-    RequestNotes,
     Unreadable,
-    attachments_of,
     statement_notes,
 )
-from quorumseal.statements.policy_settings import unblocks_of
 from quorumseal.terminal.screen import open_ended_meter
 
 MAX_SPLIT_VIEW_PROOFS: Final = 8
 """The number of proofs that are read from one copy. One valid proof is enough, and each can be large."""
-
-
-class AuditIndexKey(StrEnum):
-    """Extra index keys that let queries find unusual statements without rereading every regular release."""
-
-    DECISION = "audit decision"
-    REJECTION = "audit rejection"
-    BREAK_GLASS = "audit break-glass"
-    WAIVER = "audit waiver"
-    LIFT = "audit lift"
-    EXTENSION = "audit extension"
-    RECEIPT = "audit receipt"
 
 
 def signed_by(name_or_key: str) -> str:
@@ -86,8 +62,6 @@ class Replay:
         self.logs: list[SignedLog] = []
         self.split_views: list[SplitViewProof] = []
         """The split-view proofs that came with the log, which have not been verified."""
-        self.blocked_at: dict[str, datetime] = {}
-        self.unblocked_at: dict[str, datetime] = {}
         self.size = 0
         self._show_progress = open_ended_meter("Entries replayed")
         try:
@@ -140,11 +114,6 @@ class Replay:
             self.detector.inspect_omissions(before)
         self.state = self._inspect(staged, before).save(self.store)
         self.detector.track_obligations(entry, before, self.state)
-        for key in self.state.blocked - before.blocked:
-            self.blocked_at.setdefault(key, entry.at)
-            self.unblocked_at.pop(key, None)
-        for key in (before.blocked - self.state.blocked).intersection(unblocks_of(self.state.policy)):
-            self.unblocked_at[key] = entry.at
 
     def _inspect(self, staged: StagedEntry, before: LogState) -> StagedEntry:
         """Check an entry for violations, and index it. As in ``advance``, an invalid note has no effect."""
@@ -174,7 +143,7 @@ class Replay:
         return staged
 
     def _index(self, statement: Statement, key: Key, entry: Entry) -> None:
-        signer, request = statement.signer, request_of(statement)
+        signer = statement.signer
         if isinstance(statement_notes(statement), Unreadable):
             # An honest coordinator accepts rejections and key blocks with any notes. If their unreadable
             # notes made the audit incomplete, a single member could prevent every audit from succeeding.
@@ -182,12 +151,9 @@ class Replay:
                 self.detector.unreadable_objections[signer].append(entry.at)
             else:
                 self.detector.unreadable[f"notes that {signer} signed"].append(entry.at)
-        for label in (signed_by(signer), signed_by(key.id), *_index_keys_of(statement)):
+        for label in (signed_by(signer), signed_by(key.id), *audit_keys_of(statement)):
             self.store.label(self.size, str(label))
-        for content, digest in _attached_to(statement):
-            reference = AttachmentReference(
-                at=entry.at, signer=signer, request=request, content=content, digest=digest
-            )
+        for reference in references_of(statement, entry.at):
             self.store.add_reference(reference)
 
     def pages(self) -> Iterator[LogPage]:
@@ -195,31 +161,3 @@ class Replay:
         for log in self.logs:
             entries = self.store.entries(log.first, log.first + log.size)
             yield from split_into_pages(log.origin, entries, log.checkpoint, is_last=log is self.logs[-1])
-
-
-def _index_keys_of(statement: Statement) -> list[AuditIndexKey]:
-    request = statement if isinstance(statement, Request) else None
-    applies = {
-        AuditIndexKey.DECISION: isinstance(statement, Decision),
-        AuditIndexKey.REJECTION: isinstance(statement, Rejection),
-        AuditIndexKey.EXTENSION: isinstance(statement, Extension),
-        AuditIndexKey.RECEIPT: isinstance(statement, Receipt),
-        AuditIndexKey.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
-        AuditIndexKey.WAIVER: request is not None and bool(request.waivers),
-        AuditIndexKey.LIFT: request is not None and bool(request.lifts),
-    }
-    return [index_key for index_key in AuditIndexKey if applies[index_key]]
-
-
-def _attached_to(statement: Statement) -> Iterator[tuple[AttachmentKind, str | None]]:
-    notes = statement_notes(statement)
-    if isinstance(notes, RequestNotes):
-        yield from ((AttachmentKind.EVIDENCE, evidence.attachment) for evidence in notes.evidence)
-        texts = [notes.reason]
-    elif isinstance(notes, DecisionNotes):
-        if notes.findings or isinstance(statement, Approval):
-            yield AttachmentKind.FINDINGS, notes.findings
-        texts = [notes.reason]
-    else:
-        texts = [*attachments_of(statement)]
-    yield from ((AttachmentKind.TEXT, digest) for digest in texts if digest)

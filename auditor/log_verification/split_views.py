@@ -12,8 +12,8 @@ from datetime import timedelta
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.coordinator_violations import Violation
-from auditor.log_verification.formatting import request_text
 from auditor.log_verification.replay import SignedLog
+from quorumseal.audit.formatting import request_text
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES, read_file, read_payload
 from quorumseal.kernel.log_proofs import InclusionProof, load_note_key

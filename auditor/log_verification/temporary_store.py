@@ -6,12 +6,11 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime
-from enum import StrEnum
 from functools import lru_cache
 from typing import Final
 
+from quorumseal.audit.statement_index import AttachmentKind, AttachmentReference
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony, update_ceremony
@@ -33,25 +32,6 @@ _TABLES: Final = """
     CREATE TABLE mentions (at REAL, signer TEXT, request TEXT, content TEXT, digest TEXT);
     BEGIN;
 """
-
-
-class AttachmentKind(StrEnum):
-    """The kind of content in an attachment."""
-
-    FINDINGS = "findings"
-    TEXT = "text"
-    EVIDENCE = "evidence"
-
-
-class AttachmentReference(Frozen):
-    """A reference from a logged statement to an attachment, which may or may not be available."""
-
-    at: datetime
-    signer: str
-    request: str | None
-    content: AttachmentKind
-    digest: str | None
-    """The attachment's digest, or None if an approval does not refer to any findings."""
 
 
 class TemporaryStore:
@@ -96,10 +76,10 @@ class TemporaryStore:
         rows = self._run(query, (label, *limits)).fetchall()
         return [self._load(position) for (position,) in reversed(rows)]
 
-    def scan(self, label: str, start: int = 0) -> Iterator[StoredEntry]:
-        """Lazily yield the entries that have an index key, in order, beginning at position ``start``."""
-        query = "SELECT position FROM labels WHERE label = ? AND position >= ? ORDER BY position"
-        return (self._load(position) for (position,) in self._run(query, (label, start)))
+    def scan(self, label: str) -> Iterator[StoredEntry]:
+        """Lazily yield the entries that have an index key, in order."""
+        query = "SELECT position FROM labels WHERE label = ? ORDER BY position"
+        return (self._load(position) for (position,) in self._run(query, (label,)))
 
     def entries(self, start: int, end: int) -> Iterator[bytes]:
         """Yield the serialized entries from position ``start`` up to but not including ``end``."""

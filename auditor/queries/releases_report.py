@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for releases, and for the approvals and rejections that signers gave."""
+"""Queries for releases, and for the approvals, rejections, and extensions that signers gave."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -7,25 +7,30 @@ from hashlib import sha256
 from heapq import nsmallest
 
 from auditor.log_verification.context import AuditContext
-from auditor.log_verification.formatting import find_request, request_text, warnings_text
-from auditor.log_verification.replay import AuditIndexKey
-from auditor.queries.rows import AuditRow, key_kinds_text, texts
+from quorumseal.audit.exceptions_report import describe_ceremony, end_reason_cell
+from quorumseal.audit.formatting import find_request, request_text, warnings_text
+from quorumseal.audit.rows import AuditRow, key_kinds_text, texts
+from quorumseal.audit.statement_index import AuditIndexKey
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.record.finding_types import git_commits
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import EndReason, release_name
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, release_name
+from quorumseal.replay.escalation import find_regular
 from quorumseal.rules.release_validity import validity_of
-from quorumseal.statements.notes import find_ticket
+from quorumseal.statements.notes import Extension, find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
+from quorumseal.terminal.csv_output import Cell
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
+from quorumseal.terminal.times import time_text
 
 
 class DatedRelease(Frozen):
@@ -99,6 +104,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
             "reason": main.reason,
             "ticket": main.ticket,
+            "git_commit": git_commits(shared.finding for shared in main.findings),
             "deliveries": tuple(f"{delivery.target}: {delivery.state}" for delivery in record.deliveries),
         },
     )
@@ -122,11 +128,14 @@ def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tupl
     ]
 
 
+def _decided(audit: AuditContext) -> Iterator[CeremonyState]:
+    entries = (stored.entry for stored in audit.scan(AuditIndexKey.DECISION))
+    return audit.load(entry.ceremony or "" for entry in entries if audit.period.has(entry.at))
+
+
 def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approval and rejection in the audit period."""
-    entries = (stored.entry for stored in audit.store.scan(AuditIndexKey.DECISION))
-    decided = (entry for entry in entries if audit.period.has(entry.at))
-    for ceremony in audit.load(entry.ceremony or "" for entry in decided):
+    for ceremony in _decided(audit):
         attached = audit.attached(ceremony)
         for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):
             if not audit.period.has(logged.entry.at):
@@ -163,6 +172,48 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
                     "hybrid": key_kind.is_hybrid,
                     "reason": reason,
                     "ticket": find_ticket(ceremony.request),
+                    "git_commit": git_commits(attached.findings(statement)),
                     "renews": renews,
                 },
             )
+
+
+def list_self_approvals(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each approval by a request's requester, or by the person for whom a CI job asked.
+
+    The requesters of a regular request also count for its emergency, because the files are theirs.
+    """
+    for ceremony in _decided(audit):
+        regular = find_regular(ceremony.request, audit.store)
+        requesters = ceremony.request.requesters | (regular.request.requesters if regular else set())
+        for logged, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
+            name, at = signed.decision.signer, logged.entry.at
+            if isinstance(signed.decision, Approval) and name in requesters and audit.period.has(at):
+                others = tuple(other for other in ceremony.decisions if other.decision.signer != name)
+                without = count(replace(ceremony.ceremony, decisions=others), ceremony.policy)
+                is_needed = ceremony.is_committed and not without.is_approved
+                message = f"{name} requested and approved {request_text(ceremony.request)}"
+                message += ", which depends on this approval" if is_needed else ""
+                cells: dict[str, Cell] = {
+                    "signer": name,
+                    "needed_for_quorum": is_needed,
+                    "end_reason": end_reason_cell(ceremony),
+                }
+                yield replace(describe_ceremony(ceremony, audit, message, Severity.FACT, **cells), at=at)
+
+
+def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each extension of a request's deadline."""
+    for ceremony in audit.ceremonies(AuditIndexKey.EXTENSION):
+        for declaration in ceremony.declared:
+            if isinstance(statement := declaration.declaration, Extension) and audit.period.has(
+                declaration.at
+            ):
+                deadline = f"the deadline for {request_text(ceremony.request)}"
+                message = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
+                cells: dict[str, Cell] = {
+                    "release": ceremony.release,
+                    "signer": statement.signer,
+                    "deadline": statement.deadline,
+                }
+                yield AuditRow(at=declaration.at, message=message, cells=cells)

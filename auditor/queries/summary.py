@@ -7,7 +7,7 @@ from typing import Final
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
 from auditor.queries.releases_report import releases_in
-from auditor.queries.rows import AuditRow
+from quorumseal.audit.rows import AuditRow, exceptions_in
 from quorumseal.frozen import Frozen, Plain, plain
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import is_demo
@@ -47,10 +47,7 @@ class AuditSummary(Frozen):
 def summarize(audit: AuditContext, results: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
     """Summarize an audit. Pass the ``results`` of ``run_exception_queries`` to avoid running it again."""
     results = results or run_exception_queries(audit)
-    found = {
-        name: tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.severity.rank))
-        for name, rows in results.items()
-    }
+    found = {name: exceptions_in(rows) for name, rows in results.items()}
     changes = tuple(row for row in results["policies"] if not row.is_exception)
     return AuditSummary(releases=sum(1 for _ in releases_in(audit)), exceptions=found, changes=changes)
 

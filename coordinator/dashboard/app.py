@@ -21,7 +21,8 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from coordinator.dashboard import phone_routes
 from coordinator.dashboard.handlers import TOO_LARGE, PageHandlers
-from coordinator.dashboard.queries import NOT_FOUND, LogSnapshot
+from coordinator.dashboard.periods import NOT_FOUND
+from coordinator.dashboard.queries import LogSnapshot
 from coordinator.dashboard.render_pool import BUSY, RenderPool
 from coordinator.dashboard.settings import DashboardSettings
 from coordinator.services.context import ServiceContext

@@ -8,13 +8,17 @@ from typing import Final
 
 from starlette.responses import HTMLResponse, PlainTextResponse, Response
 
-from coordinator.dashboard.queries import MAX_RELEASES, NOT_FOUND, LogSnapshot, Month
+from coordinator.dashboard.audit_scope import DashboardScope
+from coordinator.dashboard.periods import NOT_FOUND, Days
+from coordinator.dashboard.queries import MAX_RELEASES, LogSnapshot
 from coordinator.dashboard.settings import DashboardSettings
+from quorumseal.audit.catalog import EXCEPTION_QUERIES
+from quorumseal.audit.rows import exceptions_in
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.messages.formatting import format_log_verification_code, unconfirmed_texts
-from quorumseal.pages.audit_exceptions import note_blocks, note_exceptions
-from quorumseal.pages.organization import OrganizationView, note_policies
+from quorumseal.pages.audit import AuditNote
+from quorumseal.pages.organization import OrganizationView
 from quorumseal.pages.release import ReleaseView
 from quorumseal.pages.release_list import ReleaseRow, add_up, row_of, waiting_rows
 from quorumseal.pages.rendering import PageLayout, render
@@ -26,7 +30,7 @@ from quorumseal.terminal.formatting import count_text
 TOO_LARGE: Final = "limit.size"
 MAX_PAGE_BYTES: Final = 4 << 20
 _MAX_QUERY_CHARS: Final = 200
-_COLUMNS: Final = "date release state break_glass approvers warnings minutes"
+_COLUMNS: Final = "date release state break_glass approvers warnings minutes git_commit"
 _CSV_STATES: Final = {
     "Needs witness": "needs-witness",
     "Approved": "approved",
@@ -48,22 +52,22 @@ class PageHandlers:
         return PlainTextResponse(str(self._snapshot.state.size))
 
     def releases(self) -> Response:
-        """Render the list of waiting releases, and of the releases in the selected month."""
-        month, at = self._month(), self._snapshot.at
-        rows, is_complete = self._rows(month)
+        """Render the list of waiting releases, and of the releases in the selected period."""
+        days, at = self._days(), self._snapshot.at
+        rows, is_complete = self._rows(days)
         waiting = [row for record in self._snapshot.waiting() for row in waiting_rows(record)]
         return self._page(
             "releases",
             waiting=sorted(waiting, key=lambda row: (row.until is None, row.until or at)),
             rows=[row for row in rows if row.has_ended],
             totals=add_up(rows) if is_complete else None,
-            **self._months_around(month),
+            **self._navigation(days),
         )
 
     def spreadsheet(self) -> Response:
-        """Return a month's releases as CSV. Cells start with a name or a digit, so none can be a formula."""
-        month, table = self._month(), StringIO()
-        rows, is_complete = self._rows(month)
+        """Return a period's releases as CSV. Cells start with a name or a digit, so none can be a formula."""
+        days, table = self._days(), StringIO()
+        rows, is_complete = self._rows(days)
         require(is_complete, TOO_LARGE)
         writer = csv.writer(table)
         writer.writerow(_COLUMNS.split())
@@ -72,10 +76,13 @@ class PageHandlers:
             name, break_glass = f"{row.product}@{row.version}", "yes" if row.by_break_glass else "no"
             state = _CSV_STATES.get(row.badge.label, row.badge.label.lower())
             warnings = row.more_warnings + (1 if row.is_warned else 0)
-            writer.writerow(
-                [format_timestamp(row.at), name, state, break_glass, " ".join(row.signed), warnings, minutes]
+            date, approvers, commits = (
+                format_timestamp(row.at),
+                " ".join(row.signed),
+                " ".join(row.git_commits),
             )
-        return _download(f"releases-{month.name}.csv", table.getvalue().encode())
+            writer.writerow([date, name, state, break_glass, approvers, warnings, minutes, commits])
+        return _download(f"releases-{'-to-'.join(days.bounds)}.csv", table.getvalue().encode())
 
     def search(self) -> Response:
         """Render the releases that match the ``find`` parameter."""
@@ -99,28 +106,38 @@ class PageHandlers:
         return self._page("people", page=OrganizationView(self._snapshot.state, self._snapshot.history))
 
     def audit(self) -> Response:
-        """Render the selected month's departures from the normal process, such as break-glass releases."""
-        month, history = self._month(), self._snapshot.history
-        records, is_complete = self._snapshot.month(month)
-        notes = note_exceptions(records, month.has)
-        policies = [note for note in note_policies(history) if month.has(note.at)]
-        notes["Relaxed controls and recovery logs"] = [
-            note for note in policies if note.severity is Severity.WARNING
-        ]
-        notes["Lost or stolen keys"] = note_blocks(history, month.has)
+        """Render the selected period's exceptions, which the same queries find as in ``audit check``."""
+        days = self._days()
+        scope = DashboardScope(self._snapshot, days, shows_excerpts=self._settings.behind_sign_in)
+        results = {name: list(run_query(scope)) for name, (_, run_query) in EXCEPTION_QUERIES.items()}
+        exceptions = {
+            EXCEPTION_QUERIES[name][0].heading: exceptions_in(rows) for name, rows in results.items()
+        }
+        named = {
+            str(row.cells["release"])
+            for rows in exceptions.values()
+            for row in rows
+            if "release" in row.cells
+        }
+        releases = {name: row_of(scope.record(*name.split("@", 1))) for name in named}
+        notes = {
+            heading: [AuditNote.of(row, releases) for row in rows] for heading, rows in exceptions.items()
+        }
         severities = [note.severity for group in notes.values() for note in group]
         worst = min(severities, key=lambda severity: severity.rank, default=Severity.FACT)
         count = count_text(len(severities), "exception") if severities else "no exceptions"
         message = f"The coordinator reports {count}"
-        too_many = (Severity.UNKNOWN, "This month has too many releases to show")
+        too_many = (Severity.UNKNOWN, "This period has too many releases to show")
         return self._page(
             "audit",
-            verdict=(worst, message) if is_complete else too_many,
+            verdict=(worst, message) if scope.is_complete else too_many,
             notes=notes,
-            changes=[note for note in policies if note.severity is Severity.FACT],
-            gaps=[] if is_complete else [f"Only the newest {MAX_RELEASES} releases were checked"],
+            changes=[AuditNote.of(row, releases) for row in results["policies"] if not row.is_exception],
+            gaps=[]
+            if scope.is_complete
+            else ["Only the newest releases were checked. Select a shorter period."],
             code=format_log_verification_code(self._snapshot.state),
-            **self._months_around(month),
+            **self._navigation(days),
         )
 
     def _record(self) -> ReleaseRecord:
@@ -130,20 +147,26 @@ class PageHandlers:
                 return record
         raise QuorumsealError(NOT_FOUND)
 
-    def _month(self) -> Month:
-        return Month.read(self._params["month"]) if "month" in self._params else self._snapshot.newest_month()
+    def _days(self) -> Days:
+        """Return the selected period. If one bound is missing, the log's start or today takes its place."""
+        since, until = self._params.get("since"), self._params.get("until")
+        if not (since or until):
+            return self._snapshot.newest_month()
+        first, today = self._snapshot.first_time(), self._snapshot.at
+        return Days.read(since or f"{first:%Y-%m-%d}", until or f"{today:%Y-%m-%d}")
 
-    def _months_around(self, month: Month) -> dict[str, object]:
+    def _navigation(self, days: Days) -> dict[str, object]:
+        earlier, later = days.shifted(-1), days.shifted(1)
         return {
-            "month": month,
-            "period": f"{month.start:%B %Y}",
-            "earlier": month.previous if month.start > self._snapshot.first_month().start else None,
-            "later": month.next if month.next.start <= self._snapshot.at else None,
+            "days": days,
+            "period": days.label,
+            "earlier": earlier if self._snapshot.first_time() < earlier.end else None,
+            "later": later if later.start <= self._snapshot.at else None,
         }
 
-    def _rows(self, month: Month) -> tuple[list[ReleaseRow], bool]:
-        records, is_complete = self._snapshot.month(month)
-        rows = (row for row in map(row_of, records) if month.has(row.at))
+    def _rows(self, days: Days) -> tuple[list[ReleaseRow], bool]:
+        records, is_complete = self._snapshot.releases_in(days)
+        rows = (row for row in map(row_of, records) if days.period.has(row.at))
         return sorted(rows, key=lambda row: row.at, reverse=True), is_complete
 
     def _page(self, template: str, **values: object) -> Response:

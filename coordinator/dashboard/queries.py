@@ -1,16 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the release records for a page. Each query is limited, so that it stays cheap as the log grows."""
 
-import re
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
-from datetime import UTC, datetime, timedelta
-from itertools import islice
+from datetime import datetime, timedelta
+from itertools import chain, islice
 from typing import Final, TypeAlias
 
+from coordinator.dashboard.periods import Days
 from coordinator.services.context import ServiceContext
-from quorumseal.errors import require
-from quorumseal.frozen import Frozen
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import ceremonies_of, newest_releases, request_in
@@ -19,7 +17,6 @@ from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.statements.policy_settings import products_of
 
-NOT_FOUND: Final = "dashboard.not_found"
 MAX_RELEASES: Final = 300
 """The maximum number of releases that one query returns."""
 _BREAK_GLASS_LOOKBACK: Final = timedelta(days=92)
@@ -28,38 +25,6 @@ _MAX_DELIVERABLE: Final = 20
 _MAX_BREAK_GLASS: Final = 20
 
 _Name: TypeAlias = tuple[str, str]
-
-
-class Month(Frozen):
-    """A calendar month in UTC."""
-
-    start: datetime
-
-    @classmethod
-    def of(cls, at: datetime) -> "Month":
-        """Return the month that contains a time."""
-        return cls(start=datetime(at.year, at.month, 1, tzinfo=UTC))
-
-    @classmethod
-    def read(cls, text: str) -> "Month":
-        """Parse ``YYYY-MM``. Any other text raises an error that results in a "not found" page."""
-        require(re.fullmatch(r"2[0-9]{3}-(0[1-9]|1[0-2])", text) is not None, NOT_FOUND)
-        return cls.of(datetime.fromisoformat(f"{text}-01T00:00Z"))
-
-    @property
-    def next(self) -> "Month":
-        return Month.of(self.start + timedelta(days=31))
-
-    @property
-    def previous(self) -> "Month":
-        return Month.of(self.start - timedelta(days=1))
-
-    @property
-    def name(self) -> str:
-        return f"{self.start:%Y-%m}"
-
-    def has(self, at: datetime) -> bool:
-        return self.start <= at < self.next.start
 
 
 class LogSnapshot:
@@ -98,22 +63,29 @@ class LogSnapshot:
         requested = ((request.product, request.version) for request in open_requests)
         return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed, *deliverable))))
 
-    def first_month(self) -> Month:
-        """Return the month in which the log was created."""
-        return Month.of(self.history.find(index_keys.LOGS)[0].entry.at)
+    def first_time(self) -> datetime:
+        """Return when the log was created."""
+        return self.history.find(index_keys.LOGS)[0].entry.at
 
-    def newest_month(self) -> Month:
+    def newest_month(self) -> Days:
         """Return the month of the most recent approved request, or the current month if there is none."""
         newest = self.history.find(index_keys.COMMITS, newest=1)
-        return Month.of(newest[0].entry.at if newest else self.at)
+        return Days.month_of(newest[0].entry.at if newest else self.at)
 
-    def month(self, month: Month) -> tuple[list[ReleaseRecord], bool]:
-        """Return the releases approved or first requested in a month, and whether that list is complete."""
-        found = [self._within(label, month) for label in (index_keys.COMMITS, index_keys.releases())]
-        logged = sorted((*found[0], *found[1]), key=lambda stored: -stored.position)
+    def releases_in(self, days: Days) -> tuple[list[ReleaseRecord], bool]:
+        """Return the releases approved or first requested in a period, and whether that list is complete."""
+        labels = index_keys.COMMITS, index_keys.releases()
+        names, is_complete = self.find_names([(label, days) for label in labels], MAX_RELEASES)
+        return list(self.records(names)), is_complete
+
+    def find_names(self, searches: Iterable[tuple[str, Days]], max_entries: int) -> tuple[list[_Name], bool]:
+        """Return the newest releases that have an index key in a period, and whether that is all."""
+        found = [self._within(label, days, max_entries + 1) for label, days in searches]
+        logged = sorted(chain(*found), key=lambda stored: -stored.position)
         requests = dict.fromkeys(stored.entry.ceremony or "" for stored in logged)
-        names = dict.fromkeys(map(self._name_of, requests))
-        return list(self.records(names)), max(len(names), *map(len, found)) <= MAX_RELEASES
+        names = [*dict.fromkeys(map(self._name_of, requests))]
+        is_complete = len(names) <= MAX_RELEASES and max(map(len, found)) <= max_entries
+        return names[:MAX_RELEASES], is_complete
 
     def search(self, text: str) -> Iterator[ReleaseRecord]:
         """Yield the release that the text names exactly, or else the recent releases that match all words."""
@@ -134,16 +106,20 @@ class LogSnapshot:
         requested = request_in(self.history.find(index_keys.statement(request), newest=1)[0])
         return requested.product, requested.version
 
-    def _within(self, label: str, month: Month) -> list[StoredEntry]:
-        """Return a month's newest entries under an index key, with one extra entry if the limit is exceeded.
+    def _within(self, label: str, days: Days, limit: int) -> list[StoredEntry]:
+        """Return a period's newest entries under an index key."""
+        start, end = (self._find_position(label, at) for at in (days.start, days.end))
+        found = self.history.find(label, newest=min(limit, end - start), before=end)
+        return [stored for stored in found if stored.position >= start]
 
-        Timestamps in the log never decrease, so a binary search can find the end of the month.
+    def _find_position(self, label: str, at: datetime) -> int:
+        """Return the position of the first entry under an index key that is not older than ``at``.
+
+        Timestamps in the log never decrease, so a binary search can find it.
         """
 
         def is_later(position: int) -> bool:
             last = self.history.find(label, newest=1, before=position + 1)
-            return bool(last) and last[0].entry.at >= month.next.start
+            return bool(last) and last[0].entry.at >= at
 
-        end = bisect_left(range(self.state.size), True, key=is_later)
-        found = self.history.find(label, newest=MAX_RELEASES + 1, before=end)
-        return [stored for stored in found if month.has(stored.entry.at)]
+        return bisect_left(range(self.state.size), True, key=is_later)

@@ -9,7 +9,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.messages.formatting import all_of, key_text, rule_text
 from quorumseal.messages.policy_history import describe_policies
 from quorumseal.messages.policy_summary import Line, describe_settings
-from quorumseal.pages.audit_exceptions import AuditNote
+from quorumseal.pages.audit import AuditNote
 from quorumseal.policy.key_and_release_history import owners_in
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
@@ -37,7 +37,7 @@ class OrganizationView:
 
     def __init__(self, state: LogState, history: LogHistory) -> None:
         self._state, self.expires = state, state.policy.expires
-        self.changes = list(note_policies(history))[::-1][:MAX_CHANGES]
+        self.changes = list(_note_policies(history))[::-1][:MAX_CHANGES]
 
     def members(self) -> Iterator[Member]:
         """Yield a row for each signer in the policy."""
@@ -67,7 +67,7 @@ class OrganizationView:
         return list(describe_settings(self._state.root, self._state.policy))
 
 
-def note_policies(history: LogHistory) -> Iterator[AuditNote]:
+def _note_policies(history: LogHistory) -> Iterator[AuditNote]:
     """Yield a note for each policy, oldest first. Relaxed controls and recovery logs are warnings."""
     policies = all_policies(history)
     recoveries = {

@@ -6,7 +6,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.pages.release_list import badge_of, is_routine
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
@@ -51,6 +51,7 @@ class ReleaseView:
         shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
         self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.severity.rank)
         self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
+        self.git_commits = git_commits(shared.finding for shared in record.findings)
         self.witnesses = list(map(witness_owner, record.witnesses))
         self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
         self.deliveries = [(delivery, *describe_delivery(delivery)) for delivery in record.deliveries]

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
@@ -62,6 +62,7 @@ class ReleaseRow(Frozen):
     delivery: str
     worst: Finding | None
     more_warnings: int
+    git_commits: tuple[str, ...]
     signed: tuple[str, ...]
     needed: int
     rejected_by: tuple[str, ...]
@@ -124,6 +125,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
             found, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
         ),
         more_warnings=max(warnings - 1, 0),
+        git_commits=git_commits(found),
         signed=signers_of(request),
         needed=sum(role.threshold for role in request.roles),
         rejected_by=request.ended_by if request.end_reason is EndReason.REJECTED else (),
@@ -142,7 +144,7 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
     """Return a row for each open request or, if there is none, for the most urgent pending action."""
     rows = []
     for request in (request for request in record.requests if request.is_open):
-        task = "to veto, if they object" if request.veto_deadline else ""
+        task = "the end of the veto window" if request.veto_deadline else ""
         row, due = row_of(record, request), request.veto_deadline or request.deadline
         rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=due))
     if rows or not record.next_steps:

@@ -119,4 +119,4 @@ def span_text(span: timedelta) -> str:
         return count_text(days, "day") + (f" {hours} h" if hours and days < 3 else "")
     if hours:
         return f"{hours} h {minutes:02}" if minutes else f"{hours} h"
-    return f"{minutes} min"
+    return f"{minutes} min" if minutes else "under 1 min"

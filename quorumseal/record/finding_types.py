@@ -5,6 +5,7 @@ The findings that an approver saw are saved as an attachment, and the approver's
 the attachment's digest. Other signers and auditors can therefore see which warnings the approver accepted.
 """
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import Annotated, Final
 
@@ -143,6 +144,16 @@ def _limit_count(findings: Iterable[Finding]) -> tuple[Finding, ...]:
         code="more-findings", severity=severity, message=f"{len(omitted):,} more findings were omitted"
     )
     return (*included, summary)
+
+
+def git_commits(findings: Iterable[Finding]) -> tuple[str, ...]:
+    """Return the Git commits that reviewers found in a CI job's token or in verified build provenance.
+
+    Each reviewer signs their own findings, so a dishonest reviewer can add a commit, but cannot hide one.
+    """
+    proofs = (finding for finding in findings if finding.code in (JOB_PROVED, "provenance"))
+    quotes = (quote.removeprefix("commit ") for finding in proofs for quote in finding.details)
+    return tuple(sorted({quote for quote in quotes if re.fullmatch("[0-9a-f]{40,64}", quote)}))
 
 
 def as_unverified_claim(finding: Finding) -> Finding:

@@ -14,6 +14,9 @@ LOGS: Final = "logs"
 COMMITS: Final = "commits"
 EXPIRIES: Final = "expiries"
 """The key for the abort entries which say that a request expired."""
+STATEMENTS: Final = "statements"
+"""The key for all requests, decisions, and declarations about requests."""
+BREAK_GLASS_REQUESTS: Final = "break-glass-requests"
 STATUSES: Final = "statuses"
 BLOCKS: Final = "blocks"
 STOPS: Final = "stops"
@@ -56,6 +59,11 @@ def vetoed_file(product: str, sha256: bytes) -> str:
 def releases(product: str | None = None) -> str:
     """Return the key for the first request about each version, of one product or of all products."""
     return f"releases {product}" if product else "releases"
+
+
+def blocked(key_id: str) -> str:
+    """Return the key for the votes with which a block of a key took effect."""
+    return f"blocked {key_id}"
 
 
 def carried_block(key_id: str) -> str:

@@ -348,7 +348,7 @@ def _read_settings(policy: Policy, root: Root) -> PolicySettings | Unreadable:
 def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) -> StagedEntry:
     """Compute the state after a request or decision that the kernel has already verified."""
     digest = logged.entry.ceremony or ""
-    ceremony, labels = state.witness_state.open[digest], [index_keys.ceremony(digest)]
+    ceremony, labels = state.witness_state.open[digest], [index_keys.ceremony(digest), index_keys.STATEMENTS]
     request = ceremony.request
     if ceremony.decisions:
         previous = state.open_ceremonies[digest]
@@ -365,6 +365,8 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
         ceremony_state = CeremonyState.of(ceremony, logged)
         version = index_keys.requests(request.product, request.version)
         labels += [index_keys.statement(digest), version]
+        if request.action is Action.BREAK_GLASS:
+            labels.append(index_keys.BREAK_GLASS_REQUESTS)
         if not history.find(version, newest=1):
             labels += [index_keys.releases(), index_keys.releases(request.product)]
     state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})
@@ -426,16 +428,17 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
         votes, blocked = add_block(
             declaration, key, state.policy, state.root, state.votes, state.blocked, at=entry.at
         )
-        state, label = replace(state, votes=votes, blocked=blocked), index_keys.BLOCKS
+        labels = [index_keys.BLOCKS, *map(index_keys.blocked, sorted(blocked - state.blocked))]
+        state = replace(state, votes=votes, blocked=blocked)
     else:
         ceremony = get_ceremony_state(declaration.request, state, history)
-        label = index_keys.ceremony(declaration.request)
+        labels = [index_keys.ceremony(declaration.request), index_keys.STATEMENTS]
         check_declaration(declaration, ceremony, state.policy, state.settings, at=entry.at)
         if ceremony.ending is None:
             logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
             ceremony = replace(ceremony, declared=(*ceremony.declared, logged_declaration))
             state = replace(state, open_ceremonies={**state.open_ceremonies, declaration.request: ceremony})
-    return StagedEntry(state=state, entry=entry, labels=(label, index_keys.statement(declaration.digest)))
+    return StagedEntry(state=state, entry=entry, labels=(*labels, index_keys.statement(declaration.digest)))
 
 
 def _apply_cosignature(state: LogState, entry: Entry, history: LogHistory) -> StagedEntry:

@@ -129,10 +129,10 @@ ATTACKS = [
     ),
     (
         count_late_approval,
-        "admitted committed",
+        "admitted approved",
         "carol's approval of widget@1.0, although the deadline had passed",
     ),
-    (count_blocked_key, "admitted committed", "using an approval from a blocked key"),
+    (count_blocked_key, "admitted approved", "using an approval from a blocked key"),
     (
         lambda org: force_approvals(org, org.submit_request(), "bob/phone"),
         "admitted",
@@ -140,7 +140,7 @@ ATTACKS = [
     ),
     (exceed_quota, "admitted", "the quota of break-glass releases was used up"),
     (take_other_bytes, "admitted", "approved with different files"),
-    (withhold_commit, "withheld", "withheld the commit entry for widget@1.0"),
+    (withhold_commit, "withheld", "withheld the approval of widget@1.0"),
     (abort_despite_quorum, "aborted", "as expired, although the request had reached quorum"),
     (
         lambda o: o.force("abort", {"ending": "rejected"}, o.submit_request()),
@@ -321,7 +321,7 @@ def expire_as_a_newer_coordinator_may(org: InMemoryOrg) -> None:
     [
         (skip_veto_window_of_unreadable_request, ["veto-window"]),
         (exceed_quota_with_unreadable_request, ["admitted"]),
-        (count_blocked_key_for_unreadable_request, ["admitted", "committed"]),
+        (count_blocked_key_for_unreadable_request, ["admitted", "approved"]),
         (admit_unreadable_approval_after_rejection, ["admitted"]),
         (ignore_veto_of_unreadable_request, ["left-open"]),
         (expire_as_a_newer_coordinator_may, []),

@@ -68,7 +68,7 @@ def test_listing_a_revoked_key_twice_does_not_hide_that_its_cutoff_moves() -> No
     org.change(signers=WITHOUT_RITA, revoked_keys=(*revoked_keys("rita"), *late))
     period = since_now(org)
     org.change(revoked_keys=late)
-    assert "Accept the revoked key of rita again for 1 commit." in check(org, period).text
+    assert "Accept the revoked key of rita again for 1 approved request." in check(org, period).text
 
 
 @pytest.mark.parametrize("how", ["earlier", "restated"])

@@ -11,12 +11,14 @@ from auditor.queries.catalog import QUERIES
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.pages.organization import note_policies
+from quorumseal.pages.organization import OrganizationView
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.notes import Report
 from tests.auditor.exception_history import eventful
 from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
+from tests.coordinator.dashboard.harness import showing
 from tests.harness.documents import DAY, revoked_keys, signer
 from tests.harness.findings import SCRIPT
 from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
@@ -69,7 +71,7 @@ def test_audit_check_lists_every_exception_in_the_period(quarter: InMemoryOrg) -
                 "incident report overdue"
             ),
             (
-                "alice and carol approved the break-glass release of widget@2.0: ratified; "
+                "alice and carol approved the break-glass release of widget@2.0: ratified on 7 Feb 2024; "
                 "incident report submitted"
             ),
         ],
@@ -201,7 +203,10 @@ def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_reque
     org.release("3.0", "break-glass")
     assert [row["message"].rpartition("break-glass")[2] for row in ask(org, "break-glass")] == [
         " request for widget@1.0 was rejected by carol",
-        " release of widget@2.0: ratified only after it had expired; incident report submitted late",
+        (
+            " release of widget@2.0: ratified on 12 Jan 2024, after it had expired; "
+            "incident report submitted late"
+        ),
         " release of widget@3.0: not ratified yet; no incident report yet",
     ]
 
@@ -228,7 +233,7 @@ def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
     org.cosign_checkpoint()
     assert explained(org).keys() == exceptions
     assert len(ask(org, "logs")) == 1
-    notes = note_policies(org.store)
+    notes = OrganizationView(org.state, org.store).changes
     assert any(note.severity is Severity.WARNING for note in notes) == bool(exceptions)
 
 
@@ -323,3 +328,38 @@ def test_a_classical_log_is_refused_if_the_trust_file_requires_post_quantum_proo
     Path("trust.json").write_bytes(write_file(replace(org.trust, post_quantum_required=True)))
     ran = run(f"audit check {arguments} --json")
     assert (ran.exit, ran.json["code"]) == (3, "release.not_post_quantum")
+
+
+def test_self_approvals_are_those_by_the_requester_or_by_the_person_for_whom_a_job_asked() -> None:
+    org = auditable_org(rules=tuple(replace(rule, requester_counts=True) for rule in POLICY.rules))
+    org.approve(org.submit_request("rita", version="1.0"))
+    org.approve(org.submit_request("alice", version="1.1"))
+    org.approve(org.submit_request("ci", version="1.2", on_behalf_of="carol"))
+    org.approve(org.submit_request("bob", version="1.3"), "alice bob carol")
+    org.approve(org.escalate(org.submit_request("carol", version="1.4"), "rita"), "carol")
+    columns = ("release", "signer", "needed_for_quorum", "end_reason")
+    assert [tuple(row[column] for column in columns) for row in ask(org, "self-approvals")] == [
+        ("widget@1.1", "alice", True, "approved"),
+        ("widget@1.2", "carol", True, "approved"),
+        ("widget@1.3", "bob", False, "approved"),
+        ("widget@1.4", "carol", False, "open"),
+    ]
+    assert ask(org, "self-approvals --until 2023-Q4") == []
+
+
+@pytest.mark.slow
+def test_the_csv_files_have_the_git_commit_and_call_nothing_else_a_commit() -> None:
+    org, commit = eventful(), "1f6d65c57ae62c0938b68dbe5f7b8d0d349cb481"
+    job = Finding(code="job", severity=Severity.PROVED, message="alice pushed", details=(f"commit {commit}",))
+    org.approve(org.submit_request(version="5.0"), notes=org.decision_notes(job, SCRIPT), checks="scan")
+    run(f"audit export pack --log {export_for_audit(org)}")
+    tables = {path.stem: path.read_text() for path in Path("pack/tables").iterdir()}
+    for name in ("releases", "approvals", "warnings"):
+        rows = csv.DictReader(tables[name].splitlines())
+        assert {(row["release"], row["git_commit"]) for row in rows if row["git_commit"]} == {
+            ("widget@5.0", commit)
+        }
+    assert [name for name, table in tables.items() if "commit" in table.replace("git_commit", "")] == []
+    with showing(org) as pages:
+        assert f",{commit}\r\n" in pages.get("/releases.csv").html
+        assert f"Git commit {commit}" in pages.get("/releases/widget/5.0").text

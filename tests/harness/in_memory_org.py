@@ -205,6 +205,12 @@ class InMemoryOrg:
         self.submit(sign(asked, by))
         return asked
 
+    def escalate(self, regular: Request, by: str = "alice") -> Request:
+        """Submit a break-glass request that escalates a regular request, and return it."""
+        notes = RequestNotes(deadline=self.now + DAY, escalates=regular.digest).to_json()
+        fields = {"notes": notes, "artifacts": regular.artifacts, "waivers": regular.waivers}
+        return self.submit_request(by, "break-glass", regular.version, **fields)
+
     def approve(
         self, asked: Request, by: str = "alice carol", roles: str = ROLES, checks: str = "", **changes: Any
     ) -> Request:

@@ -16,6 +16,7 @@ from quorumseal.record.finding_types import (
     claim,
     critical,
     fact,
+    git_commits,
     read_findings,
     unchecked,
     warning,
@@ -132,3 +133,12 @@ def test_each_finding_constructor_sets_its_own_severity() -> None:
     for create, severity in severities.items():
         expected = Finding(code="code", severity=severity, message="Text", details=("detail",))
         assert create("code", "Text", ["detail"]) == expected
+
+
+def test_git_commits_come_only_from_the_findings_about_a_job_or_provenance() -> None:
+    quotes = {"job": f"commit {'a' * 40}", "provenance": "b" * 64, "changed": "c" * 40}
+    found = [
+        Finding(code=code, severity=Severity.CLAIM, message="Found", details=(quote, "=formula"))
+        for code, quote in quotes.items()
+    ]
+    assert git_commits([*found, *found]) == ("a" * 40, "b" * 64)

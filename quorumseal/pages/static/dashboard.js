@@ -31,7 +31,9 @@
 
   const poll = async () => {
     news.textContent = "";
-    const begun = Date.now(), size = document.hidden ? null : await get("/size", "text");
+    // A refresh would discard the dates that someone is entering.
+    const isPaused = document.hidden || document.activeElement?.closest("main form");
+    const begun = Date.now(), size = isPaused ? null : await get("/size", "text");
     if (size && (size !== root.dataset.size || Date.now() - loaded > AT_LEAST_EVERY)) {
       const page = await get(location.href, "document");
       if (page) update(page, size);

@@ -28,7 +28,7 @@ def test_a_revoked_release_that_was_not_withdrawn_stands_out() -> None:
     report(org, request, "not-withdrawn")
     with showing(org) as dashboard:
         assert "Revoked not withdrawn" in dashboard.get("/releases").text
-        assert "index: pub has not withdrawn it" in dashboard.get("/audit").text
+        assert "no publisher reported withdrawing it from index" in dashboard.get("/audit").text
         assert "Users may still get this release from index." in dashboard.get("/releases/widget/1.0").text
 
 
@@ -39,5 +39,5 @@ def test_a_revoked_release_stands_out_after_its_target_was_removed() -> None:
     org.release(action="revoke")
     with showing(org) as dashboard:
         assert "Revoked not withdrawn" in dashboard.get("/releases").text
-        assert "index: pub has not withdrawn it" in dashboard.get("/audit").text
+        assert "no publisher reported withdrawing it from index" in dashboard.get("/audit").text
         assert "Users may still get this release from index." in dashboard.get("/releases/widget/1.0").text

@@ -21,7 +21,7 @@ from tests.coordinator.dashboard.harness import (
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
 from tests.harness.documents import DAY, MINUTE, names, need
 from tests.harness.findings import org_with_findings
-from tests.harness.in_memory_org import POLICY, SETTINGS
+from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 from tests.harness.publishers import with_targets
 
 
@@ -44,7 +44,7 @@ from tests.harness.publishers import with_targets
         ("/releases", "3 h 05 median of 4 regular releases"),
         ("/releases", "widget 2.2 Rejected No signed findings rejected by carol"),
         ("/releases", "widget 1.0 Approved 7 files changed alice, carol 1 Feb 4 h 05"),
-        ("/releases?month=2024-01", "No release requests were completed"),
+        ("/releases?until=2024-01", "No release requests were completed"),
         ("/releases/widget/2.4", "alice reported the first warning and approved anyway"),
         ("/releases/widget/2.4", "Accepted: A new script runs at installation , 1 of 412 tests failed"),
         ("/releases/widget/2.4", "carol or dan , to review and approve it: quorumseal approve widget@2.4"),
@@ -56,8 +56,12 @@ from tests.harness.publishers import with_targets
         ("/people", "alice engineering administrator, witness "),
         ("/people", "alice and bob relaxed a control in the policy 9 Feb Change the release rule"),
         ("/audit", "The coordinator reports 3 exceptions"),
-        ("/audit", "it also lists vetoed or open break-glass requests"),
-        ("/audit?month=2024-01", "The coordinator reports no exceptions"),
+        ("/audit", "in February 2024 ← January 2024 All of Q1 2024"),
+        ("/audit?since=2024-Q1&until=2024-Q1", "in Q1 2024"),
+        ("/audit?since=2024-02-09&until=2024-01-30", "audit check --since 2024-01-30 --until 2024-02-09"),
+        ("/releases?since=2024-02-02&until=2024-02-04", "2 Feb 2024 to 4 Feb 2024"),
+        ("/releases?since=2024-02-02&until=2024-02-04", "Approved 1 of 1 completed"),
+        ("/audit?until=2024-01", "The coordinator reports no exceptions"),
         ("/search?find=widget@2.1", "Results 1"),
         ("/search?find=bob", "Results 1 Release Outcome Findings Approved by Date Took widget 2.3"),
         ("/search?find=0814305f8cfb", "Results 1 Release Outcome Findings Approved by Date Took widget 2.4"),
@@ -98,11 +102,11 @@ def test_pending_obligations_and_exceptions_are_labeled_on_the_pages() -> None:
         ),
         "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 is waiting"),
         "/releases/widget/1.2": ("as soon as a witness cosigns", "quorumseal wait widget@1.2"),
-        "/audit?month=2024-01": ("not ratified; incident report missing",),
+        "/audit?until=2024-01": ("never ratified; incident report overdue",),
         "/audit": (
-            "carol rejected an earlier request",
-            "Waivers and lifts 2",
-            "bob requested a block on dan's keys",
+            "approved widget@1.1, which carol had rejected",
+            "Waivers 2",
+            "dan's key was reported lost or stolen: alice and bob blocked it",
         ),
         "/people": ("blocked",),
     }
@@ -119,7 +123,9 @@ def test_accepted_warnings_are_attributed_only_to_the_approvers_who_saw_them() -
     org.cosign_checkpoint()
     with showing(org) as pages:
         audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
-    assert "alice approved the release and accepted 1 warning; carol accepted 2 warnings" in audit
+    assert (
+        "alice approved widget@1.0, accepting 1 warning: install-script; carol accepted 2 warnings" in audit
+    )
     assert "alice and carol reported the first warning and approved anyway" in release
 
 
@@ -210,3 +216,15 @@ def test_every_page_reports_an_overdue_confirmation() -> None:
         with showing(org) as pages:
             for path in ("/releases", "/people"):
                 assert ("has not confirmed the rejection, hold" in pages.get(path).text) == is_reported
+
+
+def test_labels_keep_their_capitals_and_a_fast_approval_does_not_take_no_time() -> None:
+    settings = replace(SETTINGS, status_url="https://acme.example/status.json")
+    org = InMemoryOrg(at=FOUNDED, notes=settings.to_json())
+    org.release()
+    org.approve(org.submit_request(action="break-glass", version="1.1"))
+    with showing(org) as pages:
+        people, releases = pages.get("/people").text, pages.get("/releases").text
+    assert "Status URL" in people
+    assert "under 1 min median of 1 regular release" in releases
+    assert "2 of 2 the end of the veto window 10 min" in releases

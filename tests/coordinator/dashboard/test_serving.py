@@ -83,8 +83,10 @@ def test_a_request_with_an_unknown_host_header_is_refused(month: DashboardHarnes
         ("GET", "/releases/%2e%2e/phone", 404),
         ("GET", "/static/../settings.py", 404),
         ("GET", "/releases/widget/%00%ff%3Cscript%3E", 404),
-        ("GET", "/releases?month=9999-12", 404),
-        ("GET", "/audit?month=2024-13", 404),
+        ("GET", "/releases?since=9999-12", 404),
+        ("GET", "/audit?since=2024-13", 404),
+        ("GET", "/audit?until=2024-Q5", 404),
+        ("GET", "/audit?since=2024-01-31T09:00Z", 404),
         ("GET", "/search?find=%00+%ed%a0%80%3Cscript%3E", 200),
     ],
 )

@@ -10,10 +10,11 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 from unittest.mock import Mock, patch
 
-from auditor.log_verification.context import AuditContext, Period
+from auditor.log_verification.context import AuditContext
 from auditor.log_verification.replay import Replay
 from auditor.log_verification.split_views import compare_document
 from auditor.log_verification.temporary_store import open_temporary_store
+from quorumseal.audit.period import Period
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.kernel.status_file import StatusFile

@@ -342,7 +342,7 @@ def read_route(data: bytes) -> bool:
 def routes() -> Iterator[bytes]:
     headers = b"\nhost: localhost:7446\norigin: %b\n" % _PAGE.encode()
     for address in (
-        *("/", "/static/icon.svg", "/size", "/people", "/audit", "/releases?month=2024-01", "/releases.csv"),
+        *("/", "/static/icon.svg", "/size", "/people", "/audit", "/releases?since=2024-01", "/releases.csv"),
         *("/releases/widget/2.0", "/releases/widget/1.0/bundle", "/search?find=widget@1.0"),
         f"/search?find={MARKUP.replace(' ', '+')}",
         f"/phone/invitations/{key('dan/invitation').id.removeprefix('sha256:')}",

@@ -1,35 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for lost or stolen keys, and for everything that a signer or a key has signed."""
+"""The query for lost or stolen keys."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Set
 from datetime import datetime
-from itertools import takewhile
 
-from auditor.log_verification.context import AuditContext
-from auditor.log_verification.formatting import request_of, request_text, statement_noun
-from auditor.log_verification.replay import signed_by
-from auditor.queries.rows import AuditRow, texts
-from quorumseal.errors import UserFacingError
+from quorumseal.audit.rows import AuditRow, texts
+from quorumseal.audit.scope import AuditScope
 from quorumseal.frozen import Frozen, replace
-from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.tally import count
-from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import offline_key_ids
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.release_record import ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.key_blocks import all_blocks
-from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.log_store import StoredEntry, find_backward
 from quorumseal.replay.policy_lookup import is_planned_log
-from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.statements.policy_settings import blocks_of
+from quorumseal.statements.policy_settings import blocks_of, unblocks_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, time_text
-from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class KeyIncident(Frozen):
@@ -47,7 +39,7 @@ class KeyIncident(Frozen):
     good_until: str | None = None
 
 
-def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
+def list_lost_keys(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each lost or stolen key.
 
     Keys that were lost together, such as on one laptop, share a row.
@@ -68,15 +60,15 @@ def _severity(incident: KeyIncident) -> tuple[bool, bool, bool]:
     return bool(incident.revoked_at), bool(incident.blocked_at), not incident.unblocked_at
 
 
-def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
+def _find_incidents(audit: AuditScope) -> dict[str, KeyIncident]:
     incidents: dict[str, KeyIncident] = {}
     for logged, block in all_blocks(audit.store):
         for key in sorted(block.keys):
             first = KeyIncident(
                 owner=block.owner,
                 requested_at=logged.entry.at,
-                blocked_at=audit.replay.blocked_at.get(key),
-                unblocked_at=audit.replay.unblocked_at.get(key),
+                blocked_at=next((stored.entry.at for stored in _find_blocks(key, audit)), None),
+                unblocked_at=_find_unblock_time(key, audit),
             )
             incident = incidents.get(key, first)
             incidents[key] = replace(
@@ -88,7 +80,7 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
         # A recovery keeps the blocks of a discarded history, but not their votes.
         for key in sorted(blocks_of(adopted.policy)):
             owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
-            unblocked_at = audit.replay.unblocked_at.get(key)
+            unblocked_at = _find_unblock_time(key, audit)
             first = KeyIncident(owner=owner, requested_at=adopted.entry.at, unblocked_at=unblocked_at)
             incident = incidents.get(key, first)
             incidents[key] = replace(incident, blocked_at=incident.blocked_at or adopted.entry.at)
@@ -103,7 +95,22 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
     return incidents
 
 
-def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditContext) -> AuditRow:
+def _find_blocks(key: str, audit: AuditScope) -> list[StoredEntry]:
+    """Return the entries with which a block of a key took effect, oldest first."""
+    labels = index_keys.blocked(key), index_keys.carried_block(key)
+    found = (stored for label in labels for stored in audit.store.find(label))
+    return sorted(found, key=lambda stored: stored.position)
+
+
+def _find_unblock_time(key: str, audit: AuditScope) -> datetime | None:
+    """Return when a policy ended a key's latest block."""
+    for block in _find_blocks(key, audit)[-1:]:
+        later = (logged for logged in audit.policies() if logged.position > block.position)
+        return next((logged.entry.at for logged in later if key in unblocks_of(logged.policy)), None)
+    return None
+
+
+def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditScope) -> AuditRow:
     steps = []
     if incident.blockers:
         who = names_text(sorted(incident.blockers))
@@ -147,7 +154,7 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
         wrote=texts(reason),
         cells={
             "owner": incident.owner,
-            "keys": tuple(sorted(_fingerprint_of(key, audit) for key in keys)),
+            "keys": tuple(sorted(fingerprint_of(key, audit) for key in keys)),
             "blocked_by": tuple(sorted(incident.blockers)),
             "blocked_at": incident.blocked_at,
             "unblocked_at": incident.unblocked_at,
@@ -161,26 +168,25 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
     )
 
 
-def _fingerprint_of(key: str, audit: AuditContext) -> str:
+def fingerprint_of(key: str, audit: AuditScope) -> str:
     """Return a key's fingerprint, because ``join`` and ``policy show`` display fingerprints, not key IDs."""
     return fingerprint(audit.owners[key][1]) if key in audit.owners else key
 
 
-def _find_last_good(incident: KeyIncident, audit: AuditContext) -> StoredEntry | None:
+def _find_last_good(incident: KeyIncident, audit: AuditScope) -> StoredEntry | None:
     found = audit.store.find(index_keys.head(incident.good_until)) if incident.good_until else ()
     return found[-1] if found else None
 
 
 def _find_dependent_releases(
-    incident: KeyIncident, keys: Set[str], audit: AuditContext
+    incident: KeyIncident, keys: Set[str], audit: AuditScope
 ) -> Iterator[CeremonyState]:
     """Yield the releases that depend on these keys and were approved between the theft and the revocation."""
     if incident.good_until is None or (revoked_at := incident.revoked_at) is None:
         return
-    start = last_good.position + 1 if (last_good := _find_last_good(incident, audit)) else 0
-    commits = takewhile(
-        lambda stored: stored.entry.at <= revoked_at, audit.store.scan(index_keys.COMMITS, start)
-    )
+    start = last_good.position if (last_good := _find_last_good(incident, audit)) else -1
+    later = [*find_backward(audit.store, index_keys.COMMITS, after=start)]
+    commits = (stored for stored in reversed(later) if stored.entry.at <= revoked_at)
     for ceremony_state in audit.load(stored.entry.ceremony or "" for stored in commits):
         ceremony = ceremony_state.ceremony
         if ceremony_state.request.action.releases:
@@ -194,61 +200,3 @@ def _find_dependent_releases(
                 loses_quorum or validity.condition is Validity.REVOKED_KEY
             ):
                 yield ceremony_state
-
-
-def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
-    """Yield a row for everything that a signer has signed with any of their keys, or that one key has signed.
-
-    Args:
-        audit: The verified log.
-        who: A signer's name, a key ID, or a key fingerprint.
-    """
-    keys = {
-        key.id
-        for name, key in audit.owners.values()
-        if read_fingerprint(who) in (name, key.id, fingerprint(key))
-    }
-    if not keys:
-        reason = f"No policy has ever listed a signer or key named {shell_quote(who)}"
-        raise UserFacingError("usage.arguments", reason, "Specify a signer's name or a key's fingerprint.")
-    rows = [row for key in sorted(keys) for row in _list_statements(key, audit)]
-    for logged in audit.policies():
-        signing = (listed for listed in logged.root.signers_of(logged.signed.policy) if listed.key.id in keys)
-        for signer, key in signing if audit.period.has(logged.entry.at) else ():
-            cells = {
-                "signer": signer.name,
-                "type": "policy",
-                "release": None,
-                "needed_for_quorum": None,
-                "key": fingerprint(key),
-            }
-            rows.append(AuditRow(at=logged.entry.at, message=f"{signer.name} signed a policy", cells=cells))
-    return iter(sorted(rows, key=lambda row: row.at))
-
-
-def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
-    for logged in audit.store.scan(signed_by(key)):
-        if not audit.period.has(logged.entry.at):
-            continue
-        statement = read_statement(read_body(logged.entry, Envelope).payload)
-        ceremony = audit.store.ceremony(request) if (request := request_of(statement)) else None
-        message, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
-        if ceremony is not None:
-            message += f": {request_text(ceremony.request)}"
-        if ceremony is not None and ceremony.is_committed and logged in ceremony.chain:
-            is_needed = not count(ceremony.ceremony, ceremony.ceremony.policy, {key}).is_approved
-            is_invalid = key in validity_of(ceremony, audit.state, audit.store, at=audit.at).void_keys
-            message += ", which depends on this signature" if is_needed else ", which has a quorum without it"
-            message += "; the key had already been stolen" if is_invalid else ""
-        yield AuditRow(
-            at=logged.entry.at,
-            severity=Severity.WARNING if is_invalid else Severity.FACT,
-            message=message,
-            cells={
-                "signer": statement.signer,
-                "type": statement_noun(statement),
-                "release": ceremony.release if ceremony else None,
-                "needed_for_quorum": is_needed,
-                "key": _fingerprint_of(key, audit),
-            },
-        )

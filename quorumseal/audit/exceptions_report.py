@@ -1,46 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for the coordinator's rule violations, and for exceptions such as break-glass releases."""
+"""Queries for unusual requests, such as break-glass releases and waivers, and for missing attachments."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime
 
-from auditor.log_verification.context import AuditContext
-from auditor.log_verification.formatting import ending_text, find_request, request_text
-from auditor.log_verification.replay import AuditIndexKey
-from auditor.log_verification.temporary_store import AttachmentKind, AttachmentReference
-from auditor.queries.rows import AuditRow, key_kinds_text, texts
+from quorumseal.audit.formatting import ending_text, find_request, request_text
+from quorumseal.audit.rows import AuditRow, key_kinds_text, texts
+from quorumseal.audit.scope import AuditScope
+from quorumseal.audit.statement_index import AttachmentKind, AttachmentReference, AuditIndexKey
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.attachment_reader import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
-from quorumseal.record.finding_types import Finding
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, AttachmentSet
+from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.escalation import can_escalate, find_regular
 from quorumseal.rules.break_glass import find_ratification_time
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.statements.notes import Extension, Report, Unreadable, find_ticket
+from quorumseal.statements.notes import Report, Unreadable, find_ticket
 from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.csv_output import Cell
 from quorumseal.terminal.formatting import names_text
-from quorumseal.terminal.times import time_text
+from quorumseal.terminal.times import day_text, time_text
 
 
-def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each rule violation by the coordinator."""
-    for violation in audit.violations:
-        cells = {"code": violation.code, "position": violation.position}
-        yield AuditRow(at=violation.at, severity=Severity.CRITICAL, message=violation.message, cells=cells)
-
-
-def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
+def list_missing(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each missing text or findings attachment.
 
     A missing text is only a warning, because texts can be erased on purpose. Missing findings are critical,
     because without them no one can tell which warnings an approver saw.
     """
-    for reference in audit.store.references():
+    for reference in audit.references():
         if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
             continue
         if reference.content is AttachmentKind.FINDINGS:
@@ -65,12 +59,12 @@ def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
             )
 
 
-def findings_of(reference: AttachmentReference, audit: AuditContext) -> tuple[Finding, ...]:
+def findings_of(reference: AttachmentReference, audit: AuditScope) -> tuple[Finding, ...]:
     """Return the findings that a reference points to, or ``MISSING_FINDINGS`` if they are unavailable."""
     return AttachmentSet(audit.attachments([reference.digest or ""])).read_findings(reference.digest)
 
 
-def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
+def list_break_glass(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each break-glass request, with the status of its ratification and incident report."""
     for ceremony in audit.ceremonies(AuditIndexKey.BREAK_GLASS):
         if not audit.period.has(_date_of(ceremony)):
@@ -85,18 +79,15 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
             duties = f"{ratification[1]}; {report[1]}"
             message = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
         else:
-            ended = f"{'was' if ceremony.ending else 'is'} {ending_text(ceremony.ending)}"
-            is_rejected = ceremony.ending is EndReason.REJECTED
-            by = f" by {names_text(sorted(ceremony.objectors))}" if is_rejected else ""
-            severity = Severity.WARNING
-            message = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}{by}"
+            severity, ended = _describe_ending(ceremony, audit)
+            message = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}"
         written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
         row = describe_ceremony(
             ceremony,
             audit,
             message,
             severity,
-            end_reason=str(ceremony.ending or "open"),
+            end_reason=end_reason_cell(ceremony),
             ratified_at=ratified_at,
             reported_at=reported_at,
             report=written[0][1] if written else None,
@@ -105,12 +96,35 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
         yield replace(row, wrote=(*row.wrote, *details))
 
 
+def _describe_ending(emergency: CeremonyState, audit: AuditScope) -> tuple[Severity, str]:
+    """Return the severity and the status of a break-glass request that was not approved."""
+    request = emergency.request
+    if emergency.is_interrupted:
+        return Severity.WARNING, "was interrupted by a policy change"
+    if emergency.ending is EndReason.REJECTED:
+        regular = find_regular(request, audit.store)  # Its veto also ends the emergency.
+        objectors = emergency.objectors | (regular.vetoed_by if regular else set())
+        return Severity.WARNING, "was rejected" + (
+            f" by {names_text(sorted(objectors))}" if objectors else ""
+        )
+    is_overtaken = emergency.ending is EndReason.SUPERSEDED and any(
+        other.is_committed and can_escalate(request, other.request)
+        for other in audit.ceremonies_of(request.product, request.version)
+    )
+    if is_overtaken and not emergency.objectors:
+        return Severity.FACT, "was not needed, because the regular approvals were complete first"
+    if emergency.ending is EndReason.EXPIRED:
+        return Severity.WARNING, "expired"
+    return Severity.WARNING, f"{'was' if emergency.ending else 'is'} {ending_text(emergency.ending)}"
+
+
 def _ratification_status(
-    ceremony: CeremonyState, ratified_at: datetime | None, audit: AuditContext
+    ceremony: CeremonyState, ratified_at: datetime | None, audit: AuditScope
 ) -> tuple[Severity, str]:
     until = ceremony.ceremony.until or audit.at
     if ratified_at is not None:
-        return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had expired"
+        late = "" if ratified_at < until else ", after it had expired"
+        return Severity.WARNING, f"ratified on {day_text(ratified_at)}{late}"
     if validity_of(ceremony, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
         return Severity.WARNING, "later revoked"
     return (
@@ -119,7 +133,7 @@ def _ratification_status(
 
 
 def _report_status(
-    ceremony: CeremonyState, reported_at: datetime | None, audit: AuditContext
+    ceremony: CeremonyState, reported_at: datetime | None, audit: AuditScope
 ) -> tuple[Severity, str]:
     """Return the severity and status of a break-glass release's incident report.
 
@@ -137,8 +151,30 @@ def _report_status(
     return Severity.CRITICAL, "incident report overdue"
 
 
-def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
+def count_release_once(rows: Iterable[AuditRow], column: str) -> Iterator[AuditRow]:
+    """Yield rows about requests, so that an emergency and its ratification are not the same exception twice.
+
+    The emergency's row is not an exception if the ratification's row is at least as severe, and has all of
+    its items in ``column``.
+    """
+    listed = list(rows)
+    regular = {row.cells["release"]: row for row in listed if row.cells["action"] == Action.RELEASE}
+    for row in listed:
+        other = regular.get(row.cells["release"]) if row.cells["action"] == Action.BREAK_GLASS else None
+        is_repeated = (
+            other is not None
+            and other.severity.rank <= row.severity.rank
+            and {*row.items(column)} <= {*other.items(column)}
+        )
+        yield replace(row, severity=Severity.FACT) if is_repeated else row
+
+
+def list_waivers(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each request that was approved with waived checks."""
+    return count_release_once(_list_waivers(audit), "checks")
+
+
+def _list_waivers(audit: AuditScope) -> Iterator[AuditRow]:
     for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.WAIVER)):
         checks = tuple(sorted(ceremony.request.waivers))
         what = f"{request_text(ceremony.request)} with a waiver for {names_text(checks)}"
@@ -146,7 +182,7 @@ def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
         yield describe_ceremony(ceremony, audit, message, checks=checks)
 
 
-def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
+def list_lifts(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each approved release that lifted a hold or a revocation."""
     for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.LIFT)):
         stops = audit.store.find(index_keys.revocations(ceremony.request.product))
@@ -158,7 +194,7 @@ def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
         yield describe_ceremony(ceremony, audit, message, lifted=lifted)
 
 
-def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
+def list_retries(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each version that was approved after someone had rejected it.
 
     A rejection ends only one request, so the requester can submit another and ask different approvers.
@@ -168,7 +204,7 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
     rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
     for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
         objectors, rejected_files = set[str](), set[Sha256]()
-        for ceremony in ceremonies_of(audit.store, product, version):
+        for ceremony in audit.ceremonies_of(product, version):
             if not ceremony.request.action.releases:
                 continue
             files = {subject.digest for subject in ceremony.request.artifacts}
@@ -190,26 +226,10 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
                     objectors, rejected_files = set(), set()
 
 
-def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each extension of a request's deadline."""
-    for ceremony in audit.ceremonies(AuditIndexKey.EXTENSION):
-        for declaration in ceremony.declared:
-            if isinstance(statement := declaration.declaration, Extension) and audit.period.has(
-                declaration.at
-            ):
-                deadline = f"the deadline for {request_text(ceremony.request)}"
-                message = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
-                cells: dict[str, Cell] = {
-                    "release": ceremony.release,
-                    "signer": statement.signer,
-                    "deadline": statement.deadline,
-                }
-                yield AuditRow(at=declaration.at, message=message, cells=cells)
-
-
-def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
+def list_revocations(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each approved hold or revocation."""
-    for ceremony in audit.committed(audit.ceremonies(index_keys.revocations())):
+    commits = (stored.entry for stored in audit.store.find(index_keys.revocations()))
+    for ceremony in audit.load(entry.ceremony or "" for entry in commits if audit.period.has(entry.at)):
         until = ceremony.ceremony.until
         what = f"revoked {ceremony.release}"
         if until is not None:
@@ -219,14 +239,15 @@ def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
 
 def describe_ceremony(
     ceremony: CeremonyState,
-    audit: AuditContext,
+    audit: AuditScope,
     message: str,
     severity: Severity = Severity.WARNING,
     /,
     **cells: Cell,
 ) -> AuditRow:
     """Build a row about a ceremony, with the standard cells for its request and any additional ``cells``."""
-    reason = UNREADABLE_TEXT if isinstance(ceremony.notes, Unreadable) else audit.text(ceremony.notes.reason)
+    attached = audit.attached(ceremony)
+    reason = attached.reason(ceremony.request)
     return AuditRow(
         at=_date_of(ceremony),
         severity=severity,
@@ -246,9 +267,19 @@ def describe_ceremony(
             ),
             "reason": reason,
             "ticket": find_ticket(ceremony.request),
+            "git_commit": git_commits(
+                finding for signed in ceremony.decisions for finding in attached.findings(signed.decision)
+            ),
             **cells,
         },
     )
+
+
+def end_reason_cell(ceremony: CeremonyState) -> str:
+    """Return how a request ended, without the word "commit", which readers take for the Git commit."""
+    if ceremony.is_interrupted:
+        return "interrupted"
+    return "approved" if ceremony.is_committed else str(ceremony.ending or "open")
 
 
 def _date_of(ceremony: CeremonyState) -> datetime:

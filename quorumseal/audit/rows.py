@@ -29,8 +29,18 @@ class AuditRow(Frozen, kw_only=True):
         """Whether ``audit check`` reports this row, as either an exception or a rule violation."""
         return self.severity in (Severity.CRITICAL, Severity.WARNING)
 
+    def items(self, column: str) -> tuple[str, ...]:
+        """Return the items of a cell that contains a list."""
+        cell = self.cells[column]
+        return cell if isinstance(cell, tuple) else ()
+
     def to_json(self) -> Plain:
         return plain({"at": self.at, "severity": self.severity, "message": self.message, **self.cells})
+
+
+def exceptions_in(rows: Iterable[AuditRow]) -> tuple[AuditRow, ...]:
+    """Return the rows that are exceptions or rule violations, with the most severe rows first."""
+    return tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.severity.rank))
 
 
 def texts(text: str | None, ticket: str | None = None) -> tuple[str, ...]:

@@ -5,13 +5,19 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from auditor.log_verification.context import AuditContext
-from auditor.log_verification.formatting import request_text, warnings_text
-from auditor.log_verification.temporary_store import AttachmentKind
-from auditor.queries.exceptions_report import describe_ceremony, findings_of, list_retries
-from auditor.queries.rows import AuditRow
+from quorumseal.audit.exceptions_report import (
+    count_release_once,
+    describe_ceremony,
+    findings_of,
+    list_retries,
+)
+from quorumseal.audit.formatting import request_text, warnings_text
+from quorumseal.audit.rows import AuditRow
+from quorumseal.audit.scope import AuditScope
+from quorumseal.audit.statement_index import AttachmentKind
 from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import SignedDecision
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachment_reader import (
     MISSING_FINDINGS,
@@ -29,9 +35,15 @@ _BASELINE: Final = ("baseline", "no-baseline")
 """The codes of the findings that say which earlier release the files were compared with."""
 
 
-def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
+def list_warnings(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each approved request whose approvers accepted warnings, or may have accepted some."""
-    overruled = {(row.cells["release"], row.at) for row in list_retries(audit) if row.is_exception}
+    return count_release_once(_list_warnings(audit), "accepted_warnings")
+
+
+def _list_warnings(audit: AuditScope) -> Iterator[AuditRow]:
+    retries = [row for row in list_retries(audit) if row.is_exception]
+    overruled = {(row.cells["release"], row.at) for row in retries}
+    emergencies = {row.cells["release"] for row in retries if row.cells["action"] == Action.BREAK_GLASS}
     for ceremony in audit.load(_find_warned(audit)):
         attached, approvals = audit.attached(ceremony), _approvals_of(ceremony)
         shown, unknown = _read_findings(approvals, attached)
@@ -48,11 +60,11 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         )
         # Only a critical finding is an exception. An overruled rejection is one too, and is reported here
         # unless the retries query reports it.
-        is_reported = (ceremony.release, ceremony.ended_at) in overruled
+        is_reported = (ceremony.release, ceremony.ended_at) in overruled or ceremony.release in emergencies
         is_critical = any(shared.finding.severity is Severity.CRITICAL for shared in seen)
         if is_critical or (codes & {"rejected", "rejected-before"} and not is_reported):
             severity = seen[0].finding.severity
-        found = tuple(_quote(shared, "shown to") for shared in seen)
+        found = tuple(_quote(shared, "shown to", audit) for shared in seen)
         row = describe_ceremony(
             ceremony,
             audit,
@@ -71,12 +83,16 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         yield replace(row, details=details, wrote=(*(quoted_reasons or row.wrote), *found))
 
 
-def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
+def list_disagreements(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each approved request for which the approvers' agents reported different findings.
 
     Passkey approvals are excluded, because a phone does not inspect files. Accepting a colleague's warning
     does not count as having found the problem.
     """
+    return count_release_once(_list_disagreements(audit), "differing_findings")
+
+
+def _list_disagreements(audit: AuditScope) -> Iterator[AuditRow]:
     for ceremony in audit.load(_find_warned(audit)):
         approvals = [decision for decision in _approvals_of(ceremony) if not decision.key.is_passkey]
         shown, unknown = _read_findings(approvals, audit.attached(ceremony))
@@ -87,7 +103,7 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
             continue
         warning_codes = {shared.finding.code for shared in differing if shared.finding.is_warning}
         is_unexpected = any(code not in REVIEWER_SPECIFIC_WARNINGS for code in warning_codes)
-        found = tuple(_quote(shared, "reported only by") for shared in differing)
+        found = tuple(_quote(shared, "reported only by", audit) for shared in differing)
         verb = "had" if differing else "may have had"
         who = _signers_text(sorted(agents), ceremony)
         row = describe_ceremony(
@@ -102,14 +118,14 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
         yield replace(row, details=_describe_unknown(unknown), wrote=found)
 
 
-def _find_warned(audit: AuditContext) -> Iterator[str]:
+def _find_warned(audit: AuditScope) -> Iterator[str]:
     """Yield the digests of requests that were committed in the period and have findings with warnings.
 
     The findings themselves can be older than the period, because approvals precede their commit entry.
     """
-    commits = audit.store.scan(index_keys.COMMITS)
+    commits = audit.scan(index_keys.COMMITS)
     committed = {stored.entry.ceremony for stored in commits if audit.period.has(stored.entry.at)}
-    for reference in audit.store.references():
+    for reference in audit.references():
         if reference.content is AttachmentKind.FINDINGS and reference.request in committed:
             is_warned = any(finding.is_warning for finding in findings_of(reference, audit))
             # Skip attachments that a partial copy omits, because the audit reports that gap only once.
@@ -168,8 +184,7 @@ def _describe_unknown(names: Sequence[str]) -> tuple[str, ...]:
     return (f"The findings of {names_text(names)} are missing or unreadable",) if names else ()
 
 
-def _quote(shared: SharedFinding, lead: str) -> str:
+def _quote(shared: SharedFinding, lead: str, audit: AuditScope) -> str:
     finding, who = shared.finding, names_text(shared.signed_by, limit=len(shared.signed_by))
-    return "\n".join(
-        [f"{lead} {who}, {finding.code}: {finding.message}", *finding.excerpt, finding.more_text]
-    ).rstrip("\n")
+    excerpt = (*finding.excerpt, finding.more_text) if audit.shows_excerpts else ()
+    return "\n".join([f"{lead} {who}, {finding.code}: {finding.message}", *excerpt]).rstrip("\n")

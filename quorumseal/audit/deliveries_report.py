@@ -8,9 +8,9 @@ and refused attempts are normal, and are not exceptions.
 from collections.abc import Iterator
 from datetime import datetime
 
-from auditor.log_verification.context import AuditContext
-from auditor.log_verification.replay import AuditIndexKey
-from auditor.queries.rows import AuditRow
+from quorumseal.audit.rows import AuditRow
+from quorumseal.audit.scope import AuditScope
+from quorumseal.audit.statement_index import AuditIndexKey
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import receipt_text
 from quorumseal.replay import index_keys
@@ -21,14 +21,14 @@ from quorumseal.rules.release_validity import applicable_revocations
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 
 
-def list_deliveries(audit: AuditContext) -> Iterator[AuditRow]:
+def list_deliveries(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for the result of each attempt, and for each revoked release that was not withdrawn."""
     for ceremony in audit.ceremonies(AuditIndexKey.RECEIPT):
         rows = (*_results(ceremony, audit), *_not_withdrawn(ceremony, audit))
         yield from (row for row in rows if audit.period.has(row.at))
 
 
-def _results(ceremony: CeremonyState, audit: AuditContext) -> Iterator[AuditRow]:
+def _results(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
     started: dict[str, Receipt] = {}
     for logged in ceremony.declared:
         if not isinstance(receipt := logged.declaration, Receipt):
@@ -49,7 +49,7 @@ def _results(ceremony: CeremonyState, audit: AuditContext) -> Iterator[AuditRow]
         yield _row(ceremony, receipt, logged.at, severity, message, receipt.outcome)
 
 
-def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditContext) -> bool:
+def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) -> bool:
     """Return whether the log already showed the release as revoked or on hold when it recorded a receipt."""
     request, (logged,) = ceremony.request, audit.store.find(index_keys.statement(receipt.digest))
     stops = audit.store.find(index_keys.revocations(request.product))
@@ -59,7 +59,7 @@ def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditContext)
     return bool(applicable_revocations(request, earlier, at=logged.entry.at))
 
 
-def _not_withdrawn(ceremony: CeremonyState, audit: AuditContext) -> Iterator[AuditRow]:
+def _not_withdrawn(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
     request, store = ceremony.request, audit.store
     stops = applicable_revocations(request, revocations_of(audit.state, store, request.product), at=audit.at)
     if not (revoked := {stop.commit for stop in stops if stop.revocation and stop.revocation.until is None}):

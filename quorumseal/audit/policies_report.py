@@ -1,86 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for the history of the organization's signers, policies, and logs."""
+"""Queries for the history of the organization's policies and logs."""
 
 from collections.abc import Iterator
-from datetime import datetime
 from itertools import pairwise
 
-from auditor.log_verification.context import AuditContext
-from auditor.log_verification.formatting import find_request, request_text
-from auditor.log_verification.replay import signed_by
-from auditor.queries.rows import AuditRow
-from quorumseal.frozen import Frozen, replace
+from quorumseal.audit.formatting import find_request, request_text
+from quorumseal.audit.rows import AuditRow
+from quorumseal.audit.scope import AuditScope
+from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.messages.policy_history import describe_policies, signers_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.outcome_list import InheritedOutcomes, list_outcomes
 from quorumseal.replay.policy_lookup import LoggedPolicy, all_logs, is_planned_log
-from quorumseal.statements.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import count_text, names_text
-from quorumseal.terminal.times import day_text
 
 
-class RoleAssignment(Frozen):
-    """The roles that one policy gives to one signer."""
-
-    name: str
-    is_machine: bool
-    roles: tuple[str, ...]
-    is_administrator: bool
-
-
-def list_people(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each period during which a signer's roles stayed the same."""
-    since: dict[RoleAssignment, datetime] = {}
-    spans: list[tuple[RoleAssignment, datetime, datetime | None]] = []
-    for logged in audit.policies():
-        assignments, at = _assignments_of(logged), logged.entry.at
-        spans += [
-            (assignment, start, at) for assignment, start in since.items() if assignment not in assignments
-        ]
-        since = {assignment: since.get(assignment, at) for assignment in assignments}
-    spans += [(assignment, start, None) for assignment, start in since.items()]
-    for assignment, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
-        if audit.period.overlaps(start, end):
-            yield _describe(assignment, start, end, audit)
-
-
-def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
-    administrators = {signer.name for signer in logged.root.signers}
-    signers = {signer.name: (signer.machine, tuple(sorted(signer.roles))) for signer in logged.policy.signers}
-    everybody = dict.fromkeys(administrators, (False, ())) | signers
-    return {
-        RoleAssignment(name=name, is_machine=is_machine, roles=roles, is_administrator=name in administrators)
-        for name, (is_machine, roles) in everybody.items()
-    }
-
-
-def _describe(
-    assignment: RoleAssignment, start: datetime, end: datetime | None, audit: AuditContext
-) -> AuditRow:
-    last = next((stored.entry.at for stored in audit.store.find(signed_by(assignment.name), newest=1)), None)
-    roles = [role for role in assignment.roles if role != EVERYONE]
-    roles += ["policy administrator"] if assignment.is_administrator else []
-    who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
-    noun = "roles" if len(roles) > 1 else "role"
-    what = f"the {noun} {names_text(roles, limit=len(roles))}" if roles else "no role"
-    signed = f"last signed on {day_text(last)}" if last else "has not signed any statements"
-    return AuditRow(
-        at=start,
-        message=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",
-        cells={
-            "name": assignment.name,
-            "machine": assignment.is_machine,
-            "roles": assignment.roles,
-            "administrator": assignment.is_administrator,
-            "until": end,
-            "last_signed_at": last,
-        },
-    )
-
-
-def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
+def list_policies(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each policy, with its changes. A policy that relaxes a control is an exception."""
     revived = {
         new.policy.digest: [*_revived_keys(old, new, audit)] for old, new in pairwise(audit.policies())
@@ -102,7 +39,7 @@ def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
             )
 
 
-def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditContext) -> Iterator[str]:
+def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditScope) -> Iterator[str]:
     """Describe each revoked key whose signatures count for more commits than under the previous policy.
 
     Honest agents never sign such a change, because it makes a thief's releases valid again. The commits are
@@ -113,23 +50,24 @@ def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditContext) -> 
         for key in sorted(before.keys() & after.keys()):
             if added := after[key] - before[key]:
                 owner = audit.owners[key][0] if key in audit.owners else "an unknown signer"
-                yield f"Accept the revoked key of {owner} again for {count_text(len(added), 'commit')}."
+                requests = count_text(len(added), "approved request")
+                yield f"Accept the revoked key of {owner} again for {requests}."
 
 
-def _covered_by_cutoffs(logged: LoggedPolicy, audit: AuditContext) -> dict[str, set[Outcome]]:
+def _covered_by_cutoffs(logged: LoggedPolicy, audit: AuditScope) -> dict[str, set[Outcome]]:
     """Return the outcomes for which each revoked key counts. Of two cutoffs, the earlier one applies (V4)."""
     heads = heads_of(outcomes := _outcomes_before(logged.position + 1, audit))
     cutoffs = ((heads.index(key.good_until), key.id) for key in logged.policy.revoked_keys)
     return {key: set(outcomes[:count]) for count, key in sorted(cutoffs, reverse=True)}
 
 
-def _outcomes_before(position: int, audit: AuditContext) -> tuple[Outcome, ...]:
+def _outcomes_before(position: int, audit: AuditScope) -> tuple[Outcome, ...]:
     """Return the outcomes of the log that was current just before a position, inherited ones first."""
     first = audit.store.find(index_keys.LOGS, newest=1, before=position)[0]
     return list_outcomes(InheritedOutcomes.of(first), audit.store, position)
 
 
-def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
+def list_new_logs(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each new log that replaced an earlier log.
 
     A new log is the way to recover from data loss, and to retire old releases, but it could also be used to
@@ -141,7 +79,7 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
             continue
         before, after = (set(_outcomes_before(end, audit)) for end in (new.position, new.position + 1))
         omitted = {outcome.commit for outcome in before - after}
-        commits = (logged.entry for logged in audit.store.scan(index_keys.COMMITS))
+        commits = (logged.entry for logged in audit.store.find(index_keys.COMMITS, before=new.position))
         requests = (find_request(entry.ceremony, audit.store) for entry in commits if entry.digest in omitted)
         dropped = [request_text(request) for request in requests if request]
         previous = LoggedPolicy.of(audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0])

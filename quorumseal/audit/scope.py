@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The input to every query for exceptions: a log, the period to report on, and the available attachments."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from datetime import datetime
+from functools import cached_property
+
+from quorumseal.audit.period import Period
+from quorumseal.audit.statement_index import AttachmentReference
+from quorumseal.kernel.signers import Key
+from quorumseal.record.attachment_reader import AttachmentSet
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.replay import index_keys
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.policy_lookup import LoggedPolicy
+from quorumseal.replay.stops import witness_owner
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.policy_settings import agent_keys_of
+
+
+class AuditScope(ABC):
+    """Gives queries access to a log. The queries themselves decide what belongs to the period."""
+
+    state: LogState
+    store: LogHistory
+    period: Period
+    at: datetime
+    """The time at which deadlines and validity are evaluated."""
+    shows_excerpts = True
+    """Whether rows may contain the excerpts that findings quote from files and reports."""
+
+    @abstractmethod
+    def scan(self, label: str) -> Iterable[StoredEntry]:
+        """Return the entries with an ``AuditIndexKey`` or the key ``COMMITS``, oldest first.
+
+        The result may omit the entries of the releases to which nothing happened in the period.
+        """
+
+    @abstractmethod
+    def references(self) -> Iterable[AttachmentReference]:
+        """Return the references to attachments in log order, with the same omissions as ``scan``."""
+
+    @abstractmethod
+    def ceremony(self, request: str) -> CeremonyState:
+        """Return the ceremony of the request with the given digest."""
+
+    @abstractmethod
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Return the available attachments by digest."""
+
+    @abstractmethod
+    def is_omitted(self, digest: str | None) -> bool:
+        """Return whether a partial copy omits an attachment, which may still exist elsewhere."""
+
+    def attached(self, ceremony: CeremonyState) -> AttachmentSet:
+        """Return the findings and texts that are attached to a ceremony's statements."""
+        return AttachmentSet(self.attachments(digests_to_read([ceremony])))
+
+    def text(self, digest: str | None) -> str | None:
+        """Return the text of an attachment for display. See ``AttachmentSet.text``."""
+        return AttachmentSet(self.attachments([digest] if digest else [])).text(digest)
+
+    def ceremonies(self, label: str) -> Iterator[CeremonyState]:
+        """Yield each ceremony that has an entry with the given index key, without duplicates."""
+        return self.load(stored.entry.ceremony or "" for stored in self.scan(label))
+
+    def load(self, requests: Iterable[str]) -> Iterator[CeremonyState]:
+        """Yield the ceremony for each request digest, without duplicates."""
+        return map(self.ceremony, dict.fromkeys(requests))
+
+    def ceremonies_of(self, product: str, version: str) -> list[CeremonyState]:
+        """Return all ceremonies for one version of a product, oldest first."""
+        found = self.store.find(index_keys.requests(product, version))
+        return [self.ceremony(stored.entry.ceremony or "") for stored in found]
+
+    def committed(self, ceremonies: Iterable[CeremonyState]) -> Iterator[CeremonyState]:
+        """Yield the ceremonies that were committed during the audit period."""
+        committed = (ceremony for ceremony in ceremonies if ceremony.is_committed)
+        return (ceremony for ceremony in committed if self.period.has(ceremony.chain[-1].entry.at))
+
+    def record(self, product: str, version: str) -> ReleaseRecord:
+        """Build the record of a release as of ``at``."""
+        ceremonies = self.ceremonies_of(product, version)
+        return make_record(
+            ceremonies, self.state, self.store, self.attachments(digests_to_read(ceremonies)), at=self.at
+        )
+
+    def policies(self) -> Iterator[LoggedPolicy]:
+        """Yield every policy in the log, oldest first."""
+        entries = self.store.find(index_keys.POLICIES)
+        return (LoggedPolicy.of(stored) for stored in entries)
+
+    @cached_property
+    def owners(self) -> dict[str, tuple[str, Key]]:
+        """Maps the ID of every key that a policy has ever listed to the owner's name and the public key."""
+        found: dict[str, tuple[str, Key]] = {}
+        for logged in self.policies():
+            policy = logged.policy
+            held = [
+                *(
+                    (signer.name, key)
+                    for signer in (*policy.signers, *logged.root.signers)
+                    for key in signer.keys
+                ),
+                *((key.name, key.key) for key in agent_keys_of(policy)),
+                *((witness_owner(witness.name), witness.key) for witness in policy.log.witnesses),
+                *(("the release key", key.key) for key in policy.release_keys),
+                ("the coordinator", policy.log.key),
+            ]
+            for name, key in held:
+                found.setdefault(key.id, (name, key))
+        return found
