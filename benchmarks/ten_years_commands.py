@@ -102,7 +102,7 @@ def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, r
     def remove_someone(org: GeneratedHistory) -> str:
         state = org.read_state()
         others = {signer.name for signer in state.policy.signers} - {one.name for one in state.root.signers}
-        return f"policy edit --remove {max(others)} --yes"
+        return f"team remove {max(others)} --yes"
 
     for org in young, old:
         _run(org, VETERAN, "list")  # This brings the replica up to date, and fills the caches.

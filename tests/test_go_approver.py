@@ -25,8 +25,9 @@ def add_bob(org: ProcessOrg) -> None:
     fingerprint = org.join("bob", invitation, options).json["agent_key"]
     policy = org.run("alice", "policy show --toml").out
     policy = policy.replace("[witnesses]\n", '[witnesses]\nmembers = ["alice", "carol"]\n')
+    policy = policy.replace("[people]\n", '[people]\nbob = ["security"]\n')
     (org.computer("alice") / "policy.toml").write_text(policy)
-    org.run("alice", f"policy edit policy.toml --add bob=security --key bob/{fingerprint} --yes")
+    org.run("alice", f"policy edit policy.toml --key bob/{fingerprint} --yes")
     org.sign_proposal("carol")
 
 

@@ -130,9 +130,7 @@ def _withdraw(settings: CoordinatorSettings, storage: Storage, name: str, *, as_
     screen.add("Keys that were enrolled with this invitation are now rejected, unless the policy lists them.")
     if is_initial:
         screen.add(f"The setup continues, and the first policy lists {name} without keys.")
-        screen.command(
-            "To add the keys later, an administrator runs:", f"quorumseal policy edit --add {name}"
-        )
+        screen.command("To add the keys later, an administrator runs:", f"quorumseal team add {name}")
 
 
 def _continue_without(transaction: Transaction, name: str) -> None:

@@ -63,7 +63,7 @@ def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None
         "[notifications] in coordinator.toml, add them and restart the coordinator."
     )
     screen.line(f"After joining, {name} reads a key fingerprint to a policy administrator, who then runs:")
-    screen.command("", f"quorumseal policy edit --add {name}=ROLE")
+    screen.command("", f"quorumseal team add {name} ROLE")
 
 
 def _qr_rows(text: str) -> Iterator[str]:

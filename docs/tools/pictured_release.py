@@ -67,7 +67,7 @@ def create_organization(
     phone.tap("Create my passkey", "Now call")
     save(phone.page, directory / "phone-code.png")
     key = phone.page.locator(".code").inner_text()
-    team.run("alice", f"policy edit --add carol=release --key carol/{key} --yes")
+    team.run("alice", f"team add carol release --key carol/{key} --yes")
     for name in ("bob", "dan"):
         team.sign_proposal(name)
 

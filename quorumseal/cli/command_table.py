@@ -53,6 +53,7 @@ _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANIZATION: Final = "signer_agent.organization"
+_TEAM: Final = "signer_agent.team"
 _RELEASE_KEY: Final = "signer_agent.release_key"
 _OPERATOR: Final = "coordinator.commands"
 
@@ -87,6 +88,10 @@ COMMANDS: Final = {
     "join": Command(f"{_ORGANIZATION}.join_command", "Join an organization with an invitation"),
     "agent run": Command("signer_agent.service.run_command", "Verify and cosign the log continuously"),
     "agent token": Command("signer_agent.service.token_command", "Print an API token for gRPC tools"),
+    "team add": Command(f"{_TEAM}.add_command", "Invite a new signer, and add them to the policy"),
+    "team remove": Command(f"{_TEAM}.remove_command", "Remove a signer, and hand over their duties"),
+    "team roles": Command(f"{_TEAM}.roles_command", "Set a signer's roles, for example to cover a vacation"),
+    "team reset": Command(f"{_TEAM}.reset_command", "Give a signer new keys after a forgotten passphrase"),
     "policy show": Command(f"{_ORGANIZATION}.show_command", "Describe the active policy"),
     "policy check": Command(f"{_ORGANIZATION}.check_command", "Preview what a policy file would change"),
     "policy edit": Command(f"{_ORGANIZATION}.edit_command", "Propose a policy change"),
@@ -137,7 +142,8 @@ _DOCTOR_CHECKS: Final = {
 GROUPS: Final = {
     "trust": "Update a trust file",
     "agent": "Run your agent, or print an API token",
-    "policy": "View or change signers and approval rules",
+    "team": "Add or remove signers, or change their roles",
+    "policy": "View or change the approval rules",
     "key": "Rotate, block, or set up a key",
     "coordinator": "Set up and run the server",
     "release-key": "Sign approved releases for tools such as GPG and cosign",
@@ -151,7 +157,7 @@ HELP_SECTIONS: Final = {
     "Manage requests": ("review", "compare", "wait", "remind", "extend", "cancel", "publish", "submit"),
     "Handle emergencies": ("break-glass", "report", "hold", "revoke"),
     "Monitor and audit": ("trust", "monitor", "audit"),
-    "Administer": ("policy", "key", "agent", "coordinator", "doctor"),
+    "Administer": ("team", "policy", "key", "agent", "coordinator", "doctor"),
 }
 """The commands and groups under each heading of ``--help``. All others appear last, under "Integrate"."""
 

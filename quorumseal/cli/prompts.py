@@ -48,7 +48,12 @@ def ask(prompt: str) -> str:
 
 
 def is_confirmed(
-    verb: str, *, otherwise: str = "cancel", show_diff: Callable[[], None] | None = None, shows: str = _DIFF
+    verb: str,
+    *,
+    word: str = "yes",
+    otherwise: str = "cancel",
+    show_diff: Callable[[], None] | None = None,
+    shows: str = _DIFF,
 ) -> bool:
     """Show the standard confirmation prompt, and return whether the user typed "yes".
 
@@ -56,18 +61,20 @@ def is_confirmed(
 
     Args:
         verb: What "yes" does, worded to complete ``Type "yes" to ...``.
+        word: What the user must type instead of "yes", for a risk that should not be accepted out of habit.
         otherwise: What declining does, worded to complete ``press Enter to ...``.
         show_diff: Displays the diff. If it is given, the prompt also offers "d".
         shows: What ``show_diff`` displays, worded to complete ``"d" to view ...``.
     """
     diff_choice = f'"d" to view {shows}, ' if show_diff else ""
-    prompt = f'Type "yes" to {verb}, {diff_choice}or press Enter to {otherwise}: '
-    while (answer := ask(prompt).lower()) not in ("yes", "no", "n", ""):
+    prompt = f'Type "{word}" to {verb}, {diff_choice}or press Enter to {otherwise}: '
+    while (answer := ask(prompt).lower()) not in (word, "no", "n", ""):
         if answer == "d" and show_diff:
             show_diff()
         else:
-            sys.stderr.write(f'That answer was not recognized. To {verb}, type the whole word "yes".\n')
-    return answer == "yes"
+            expected = 'the whole word "yes"' if word == "yes" else f'"{word}"'
+            sys.stderr.write(f"That answer was not recognized. To {verb}, type {expected}.\n")
+    return answer == word
 
 
 def confirm(*, yes: bool, show_change: Callable[[], None] | None = None, shows: str = _DIFF) -> None:

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Describes the differences between two policies, which ``governance.policy_diff`` computes."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorumseal.messages.formatting import fill_template
+from quorumseal.messages.formatting import all_of, fill_template
 from quorumseal.policy.report_types import PolicyChange
+from quorumseal.terminal.formatting import count_text
 
 # A sentence that ends with a fingerprint has no period, so that the fingerprint is easy to copy.
 CHANGE_TEMPLATES: Final = {
@@ -74,6 +75,20 @@ CHANGE_TEMPLATES: Final = {
 def change_text(change: PolicyChange) -> str:
     """Describe a change in complete sentences, such as "Add pia as a signer with the security role."."""
     return fill_template(CHANGE_TEMPLATES[change.kind], {**change.facts, "about": change.about})
+
+
+def summary_text(changes: Sequence[PolicyChange]) -> str:
+    """Describe the main changes briefly, so that a signer can tell two proposals apart.
+
+    The summary has no fingerprints, because a signer must get those from the keys' owners.
+    """
+    rekeyed = {item.about for item in changes if "purpose" in item.facts or item.kind == "passkey_added"}
+    rekeyed -= {item.about for item in changes if item.kind in ("signer_added", "signer_removed")}
+    main = (
+        item for item in changes if "key" not in item.facts and item.kind not in ("root_renewed", "witnesses")
+    )
+    texts = [*([f"Change the keys of {all_of(rekeyed)}."] if rekeyed else []), *map(change_text, main)]
+    return " ".join([*texts[:2], f"({count_text(len(changes), 'change')} in total)"])
 
 
 def changes_to_json(changes: Iterable[PolicyChange]) -> list[dict[str, object]]:

@@ -37,7 +37,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "duplicate_account": ("{count} people have the same account ID {number} at {host}", _CORRECT),
     "too_many_signers": ("A policy can have at most {signers:,} signers and {witnesses} witnesses", _CORRECT),
     "signer_not_joined": ("{name} has no key, and must join before being added to the policy",
-        'Ask the operator to invite them with "quorumseal coordinator invite {name}".'),
+        "To invite them and add them, run:", "team add {name}"),
 
     # Policies that could not work.
     "too_few_people": ("A policy needs at least two people with keys, because no one may release alone",
@@ -66,7 +66,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
 
     # Targets.
     "not_a_publisher": ("A target names the publisher {name}, which is not a machine signer with the role "
-        "publishers", 'After that machine has joined, add {name} = ["publishers"] under [machines].'),
+        "publishers", "To add that machine first, run:", "team add {name} publishers --machine"),
     "image_without_staging": ("The target {name} has an oci: location, so it needs staging instead of files",
         'Name the repository to which CI pushes the image, as in staging = "HOST/NAME".'),
     "target_moved": ("The target {name} had another product or location in an earlier policy, and a target "
@@ -99,9 +99,21 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "threshold_key_unconfirmed": ("One person could have this whole release key, because the holders' agents "
         "have not confirmed that they generated it together", "Do not sign. Find out who proposed the key."),
 
+    # The "team" commands.
+    "unknown_signer": ("The policy has no signer named {name}", "{suggestion}To list the signers, run:",
+        "policy show"),
+    "already_a_signer": ("{name} is already a signer", 'To change their roles, use "quorumseal team roles". '
+        "To give them new keys, run:", "team reset {name}"),
+    "successor_needed": ("No one would be left to fill these roles: {roles:and}",
+        'Add --successor NAME. If the successor is new, first add them with "quorumseal team add".'),
+    "successor_unavailable": ("{name} cannot be the successor, who must be a remaining person with keys",
+        'Choose someone else, or first add them with "quorumseal team add".'),
+    "lost_key_needed": ("A new key for {name} could never be approved, because a policy change needs "
+        "{threshold} of the administrators, and without the old key only {others:and} can sign",
+        "Ask {name} to restore the old key or its passphrase from a backup. Without it, the policy can never "
+        "change again, and you must create a new organization."),
+
     # Options of "policy edit" and "policy sign".
-    "remove_unknown_signer": ("Cannot remove {name:quoted}, because the policy has no such signer",
-        "To list the signers, run:", "policy show"),
     "product_exists": ("The policy already has a product named {name}", "To see its rules, run:",
         "policy show"),
     "product_needs_model": ("Specify which existing product's rules {name} should get",

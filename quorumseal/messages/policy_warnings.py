@@ -33,6 +33,8 @@ NOTICE_TEMPLATES: Final = {
     "involves no fewer people than a regular release.",
     "break_glass_by_one_role": "All approvers of a break-glass release of {products:products} can have the "
     "same role. In a team of this size, consider requiring two different roles in the break-glass rule.",
+    "job_without_account": "No one can start the CI job for {product}, because the policy lists no account "
+    'at {host}. To add an account, use the --account option of "quorumseal team roles".',
     "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
     # The kinds of key that a quorum depends on.
     "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "
@@ -78,6 +80,12 @@ NOTICE_TEMPLATES: Final = {
     "older_kept": "Of the earlier releases of {product}, only these stay valid: {versions:and}.",
     "no_older_kept": "No earlier release of {product} stays valid.",
     "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",
+    "emergencies_ended": "The new policy ends the emergency request for {releases:releases}. Someone must "
+    'then run "quorumseal break-glass" again, and collect its approvals again.',
+    "no_spare_administrator": "No administrator is left to spare. If {names:or} leaves or loses their "
+    "keys, the policy can never be changed again.",
+    "absence_not_covered": "A regular release of {products:products} is not possible if {names:or} is "
+    "unavailable. A person who has several roles gives only one of the approvals.",
     "releases_invalidated": "These releases become invalid until they are reapproved: {releases:releases}.",
     "releases_unproven": "The log dates {releases:releases} before the theft, but the proposer has no "
     "evidence for that, and a thief can backdate a release. If another administrator was online at the time, "

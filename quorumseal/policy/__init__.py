@@ -11,6 +11,7 @@ A proposal passes through this package in four steps:
    suggests the first configuration, and ``satisfiability`` rejects configurations that could not work.
 2. ``proposal_builder`` combines the configuration with public keys and the policy history to form a proposal.
    ``bootstrap`` does this for the coordinator, and ``policy_edits`` does it for an administrator.
+   ``team_changes`` has the changes to the configuration for a join, a departure, or new roles.
    ``retirement`` drafts and checks a new log that retires old releases.
 3. ``proposal_checks`` validates the proposal on each signer's own computer. It relies on a ``PolicyContext``,
    which is built from that signer's verified copy of the log, and never on the coordinator's claims.

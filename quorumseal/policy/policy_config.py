@@ -105,3 +105,9 @@ def administrators_of(root: Root) -> list[SignerThreshold]:
         )
         for required in root.quorum
     ]
+
+
+def necessary_administrators(root: Root) -> set[str]:
+    """Return the administrators with keys if every policy change needs all of them, or else an empty set."""
+    with_keys = {signer.name for signer in root.signers if signer.keys}
+    return with_keys if len(with_keys) <= count_seats(root.quorum) else set()

@@ -31,10 +31,11 @@ from quorumseal.policy.proposal_builder import DraftBase, Keyring, draft, keyrin
 from quorumseal.policy.report_types import PolicyError, invalid
 from quorumseal.policy.satisfiability import check_policy_config
 from quorumseal.replay.key_blocks import listed_keys
+from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import RELEASE_KEY
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.statements.notes import require_readable
-from quorumseal.statements.policy_settings import EVERYONE, KeyShareHolders
+from quorumseal.statements.policy_settings import KeyShareHolders
 
 DEFAULT_THEFT_MARGIN: Final = timedelta(days=7)
 """How long before a key was blocked it is assumed to have been stolen, since thefts are noticed late.
@@ -44,16 +45,14 @@ A later policy can move the time of a theft further back, but it can never move 
 
 
 class PolicyEditOptions(Frozen):
-    """The options of ``policy edit``, which are applied on top of the policy file."""
+    """The options of ``policy edit`` and ``team``, which are applied on top of the configuration."""
 
-    add: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """The signers to add, with their roles. An existing signer gains the roles."""
-    as_machines: bool = False
+    new_keys_for: frozenset[str] = frozenset()
+    """The signers whose keys an enrollment by invitation may replace."""
     products: Mapping[str, str] = field(default_factory=dict)
     """The products to add, each with the product whose rules it gets, or "" if all have the same rules."""
     required_roles: frozenset[str] = frozenset()
     """The roles whose approval every release rule must require."""
-    remove: frozenset[str] = frozenset()
     revoke: frozenset[str] = frozenset()
     """Fingerprints or signer names. A name selects all current and former keys except offline keys."""
     unblock: frozenset[str] = frozenset()
@@ -93,7 +92,8 @@ def draft_change(
         PolicyError: The options are invalid, the resulting policy could not work, or it is unclear which
             enrolled keys belong to a signer.
     """
-    state, config = context.state, _amend(config, options)
+    state, expires = context.state, None if options.renew else config.expires
+    config = replace(config, rules=_amend_rules(config.rules, options), expires=expires)
     require_readable(state.settings)
     old = keyring_of(state.policy)
     unblocked = _unblocked_keys(options.unblock, context)
@@ -151,35 +151,25 @@ def assumed_theft_time(key_ids: Set[str], context: PolicyContext, *, at: datetim
     return min((context.blocked_at.get(key_id, at) for key_id in key_ids), default=at) - DEFAULT_THEFT_MARGIN
 
 
-def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
-    if unknown := options.remove - config.roles_of.keys():
-        raise invalid("remove_unknown_signer", name=min(unknown))
-    people, machines = (
-        {name: roles for name, roles in signers.items() if name not in options.remove}
-        for signers in (config.people, config.machines)
-    )
-    for name, roles in options.add.items():
-        table = machines if name in machines or options.as_machines else people
-        table[name] = table.get(name, frozenset()) | (roles - {EVERYONE})
-    accounts = tuple(
-        account for account in config.settings.accounts or () if account.name not in options.remove
-    )
-    targets = tuple(
-        replace(target, publisher=None, manual=None) if target.publisher in options.remove else target
-        for target in config.settings.targets or ()
-    )
-    return replace(
-        config,
-        settings=replace(config.settings, accounts=accounts or None, targets=targets or None),
-        rules=_amend_rules(config.rules, options),
-        people=people,
-        machines=machines,
-        without_keys=config.without_keys - options.remove,
-        root=config.root - options.remove,
-        offline_keys={name: keys for name, keys in config.offline_keys.items() if name not in options.remove},
-        witnesses=None if config.witnesses is None else config.witnesses - options.remove,
-        expires=None if options.renew else config.expires,
-    )
+def is_by_invitation(enrollment: Enrollment, state: LogState) -> bool:
+    """Return whether an enrollment comes from ``join``, and not from a rotation with a listed key."""
+    return enrollment.voucher.id not in listed_keys(state.policy, state.root)
+
+
+def select_enrollments(
+    enrollments: Sequence[Enrollment],
+    config: PolicyConfig,
+    options: PolicyEditOptions,
+    context: PolicyContext,
+) -> list[Enrollment]:
+    """Return the enrollments of the signers whom an edit names: as new, by a reply, or to revoke their keys.
+
+    Otherwise, a thief could enroll a key, and wait for an unrelated edit to add it to the policy.
+    """
+    named = config.roles_of.keys() - {signer.name for signer in context.state.policy.signers}
+    named |= {reply.name for reply in options.confirmed}
+    named |= {context.owners[key][0] for selector in options.revoke for key in _find_keys(selector, context)}
+    return [enrollment for enrollment in enrollments if enrollment.name in named]
 
 
 def _amend_rules(rules: tuple[Rule, ...], options: PolicyEditOptions) -> tuple[Rule, ...]:
@@ -314,7 +304,7 @@ def _choose(
     """Return the pending enrollment whose keys should be listed for a signer, or None if there is none.
 
     An enrollment qualifies if one of the signer's valid signing keys vouches for it. An enrollment by
-    invitation qualifies only if the signer is new, is named by ``--add``, or has lost keys. This function
+    invitation qualifies only if the signer is new, is being reset, or has lost keys. This function
     never guesses between two enrollments, because the coordinator could then decide whose keys are listed.
 
     An enrollment that reuses a second key is skipped, since it would make the whole proposal unacceptable. So
@@ -327,7 +317,7 @@ def _choose(
     own, former = {key.id for key in old.keys_of(name)} - revoking, find_keys_of(context.history, name)
     mentioned = {key.id for enrollment in pending for key in (*enrollment.keys, enrollment.voucher)}
     known = find_owners(context.history, mentioned).keys()
-    is_named = name in options.add or name not in old.signing
+    is_named = name in options.new_keys_for or name not in old.signing
     had_agent = any(not key.is_passkey for key in former.values())
     has_no_signing_key = bool(former) and not old.signing.get(name)
     has_no_agent_key = had_agent and name not in old.agents

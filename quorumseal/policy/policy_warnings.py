@@ -11,7 +11,7 @@ from typing import Final
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.policy.defaults import MIN_PEOPLE_IN_LARGE_TEAM, max_default_threshold, members_by_role
-from quorumseal.policy.policy_config import offline_keys_of, witnesses_of
+from quorumseal.policy.policy_config import necessary_administrators, offline_keys_of, witnesses_of
 from quorumseal.policy.report_types import PolicyNotice, notice
 from quorumseal.policy.satisfiability import (
     can_reach_quorum,
@@ -20,7 +20,7 @@ from quorumseal.policy.satisfiability import (
     requesters_without_reviewer,
     rules_for,
 )
-from quorumseal.statements.policy_settings import PUBLISHERS
+from quorumseal.statements.policy_settings import PUBLISHERS, PolicySettings, settings_of
 from quorumseal.suggestions import find_suggestion
 
 RENEWAL_NOTICE: Final = timedelta(days=60)
@@ -35,6 +35,7 @@ def find_warnings(root: Root, policy: Policy, *, at: datetime) -> list[PolicyNot
         *([notice("expires_soon", expires=policy.expires)] if policy.expires - at <= RENEWAL_NOTICE else []),
         *_administrator_warnings(root, policy),
         *_rule_warnings(policy),
+        *find_jobs_without_account(policy),
         *find_unused_roles(root, policy),
         *_break_glass_warnings(policy),
     ]
@@ -65,11 +66,18 @@ def find_unused_roles(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
             yield notice("unused_role", role=role, names=names)
 
 
+def find_jobs_without_account(policy: Policy) -> Iterator[PolicyNotice]:
+    """Warn about each CI job whose requests would all be refused, because no person could have started it."""
+    settings = found if isinstance(found := settings_of(policy), PolicySettings) else PolicySettings()
+    for job in settings.jobs or ():
+        if all(account.host != job.host for account in settings.accounts or ()):
+            yield notice("job_without_account", product=job.product, host=job.host)
+
+
 def irreplaceable_administrators(root: Root) -> list[str]:
     """Return the administrators who have a single key, without which the policy could never change again."""
-    with_keys = [signer for signer in root.signers if signer.keys]
-    are_all_required = len(with_keys) <= count_seats(root.quorum)
-    return [signer.name for signer in with_keys if are_all_required and len(signer.keys) == 1]
+    necessary = necessary_administrators(root)
+    return [signer.name for signer in root.signers if signer.name in necessary and len(signer.keys) == 1]
 
 
 def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:

@@ -10,19 +10,20 @@ from datetime import datetime
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
 from quorumseal.policy.key_and_release_history import UNKNOWN_OWNER, PolicyContext, find_owners
 from quorumseal.policy.key_share_holders import find_holder_warnings
-from quorumseal.policy.policy_config import SignerThreshold, offline_keys_of
+from quorumseal.policy.policy_config import SignerThreshold, necessary_administrators, offline_keys_of
 from quorumseal.policy.policy_diff import compare_policies
 from quorumseal.policy.policy_warnings import find_warnings
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.report_types import PolicyChange, PolicyNotice, notice
 from quorumseal.policy.retirement import describe_retirement, is_retirement
+from quorumseal.policy.satisfiability import indispensable_approvers, rules_for
 from quorumseal.proofs.signatures.dsse import Signature
-from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
@@ -51,6 +52,8 @@ class ProposalReview(Frozen):
     """The releases that become invalid because they depend on a revoked key, as ``PRODUCT@VERSION``."""
     unproven: tuple[str, ...]
     """The invalidated releases that the log dates before the theft, but without evidence for that date."""
+    leaves_no_spare: bool
+    """Whether the change makes every administrator necessary, so that one lost key would lock the policy."""
     signed_by: tuple[str, ...]
     """The current administrators who have already signed the whole proposal."""
 
@@ -69,7 +72,11 @@ def review_change(
     root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
+    absences = [*_warn_of_absences(state.policy, policy)]
     existing_warnings = find_warnings(state.root, state.policy, at=at)
+    existing_warnings += [replace(absence, kind="indispensable_approvers") for absence in absences]
+    necessary = necessary_administrators(root)
+    leaves_no_spare = not necessary <= necessary_administrators(state.root)
     changed = {key.id for key in {*state.policy.revoked_keys} ^ {*policy.revoked_keys}}
     owners = find_owners(context.history, changed | unblocks_of(policy))
     return ProposalReview(
@@ -90,11 +97,15 @@ def review_change(
             *_warn_of_lost_hybrid_keys(root, policy, state),
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
             *find_holder_warnings(state.policy, policy, context.history),
+            *_warn_of_emergencies(state),
+            *absences,
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
+            *([notice("no_spare_administrator", names=necessary)] if leaves_no_spare else []),
         ),
         unknowns=tuple(_unknowns(root, policy, state)),
         invalidated=invalidated,
         unproven=unproven,
+        leaves_no_spare=leaves_no_spare,
         signed_by=sponsors_of(proposal, state),
     )
 
@@ -137,19 +148,20 @@ def missing_signatures(proposal: Proposal, state: LogState) -> list[SignerThresh
 
     There can be two requirements, because the current administrators sign a new root of trust, and the new
     administrators sign the policy. A requirement is omitted if satisfying the other one also satisfies it.
-    Administrators whose keys are all blocked are named only if too few others remain.
+    Administrators whose keys are all blocked, replaced, or removed are named only if too few others remain.
     """
     awaited = set(awaited_signers(proposal, state))
     documents = [(proposal.root or state.root, proposal.policy_signatures)]
     if proposal.root is not None:
         documents.append((state.root, proposal.root_signatures))
-    required = set()
+    leaving = {*state.root.keys} - {*(proposal.root or state.root).keys}
+    required, unusable = set(), state.blocked | {key.id for key in leaving}
     for root, signatures in documents:
         unsigned = awaited - _signer_names(root, signatures)
         candidates = [signer for signer in root.signers if signer.name in unsigned]
-        unblocked = [signer for signer in candidates if {key.id for key in signer.keys} - state.blocked]
+        able = [signer for signer in candidates if {key.id for key in signer.keys} - unusable]
         if (missing := count_seats(root.quorum) - len(signatures)) > 0:
-            signers = unblocked if len(unblocked) >= missing else candidates
+            signers = able if len(able) >= missing else candidates
             required.add((missing, frozenset(signer.name for signer in signers)))
     return [
         SignerThreshold(threshold=missing, names=tuple(sorted(names)))
@@ -246,9 +258,36 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
         yield notice("new_log_retires", inherited=inherited, retired=len(context.outcomes) - inherited)
     elif proposal.policy.log.origin != state.policy.log.origin:
         yield notice("new_log", inherited=inherited)
-    if requests := [ceremony.request for ceremony in state.open_ceremonies.values()]:
-        releases = [f"{request.product}@{request.version}" for request in requests]
+    regular = (
+        found for found in state.open_ceremonies.values() if found.request.action is not Action.BREAK_GLASS
+    )
+    if releases := sorted({found.release for found in regular if not _was_approved_since(found, context)}):
         yield notice("requests_interrupted", releases=releases)
+
+
+def _was_approved_since(ceremony: CeremonyState, context: PolicyContext) -> bool:
+    """Return whether an open release request is obsolete, because another request for it was approved."""
+    request, opened = ceremony.request, ceremony.chain[0].position
+    return request.action is Action.RELEASE and any(
+        other.is_committed and other.request.action is Action.RELEASE and other.chain[-1].position > opened
+        for other in ceremonies_of(context.history, request.product, request.version)
+    )
+
+
+def _warn_of_emergencies(state: LogState) -> Iterator[PolicyNotice]:
+    """Warn about open break-glass requests, which cannot be resumed under a new policy."""
+    ending = (found for found in state.open_ceremonies.values() if found.request.action is Action.BREAK_GLASS)
+    if releases := sorted({found.release for found in ending}):
+        yield notice("emergencies_ended", releases=releases)
+
+
+def _warn_of_absences(old: Policy, new: Policy) -> Iterator[PolicyNotice]:
+    """Say whose absence stops a release after a change of roles, which may be meant to cover a vacation."""
+    roles = {signer.name: signer.roles for signer in old.signers}
+    if any(signer.roles != roles.get(signer.name, signer.roles) for signer in new.signers):
+        for rule in rules_for(Action.RELEASE, new.rules):
+            if names := indispensable_approvers(rule, (signer for signer in new.signers if signer.keys)):
+                yield notice("absence_not_covered", names=names, products=rule.products)
 
 
 def owners_of_unseen_blocks(policy: Policy, context: PolicyContext) -> set[str]:

@@ -20,12 +20,12 @@ from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import policies_changing
-from quorumseal.rpc.invitations import Invitation, certificate_fingerprint
 from quorumseal.statements.notes import KeyBlock
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
+from signer_agent.organization.introductions import build_invitation
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
 from signer_agent.startup import open_agent
@@ -125,7 +125,7 @@ def _block(
     """
     state, ids = agent.state, frozenset(key.id for key in keys)
     reasons = [attach(reason.encode())] if reason else []
-    invitation = None if name == agent.settings.name or agent.is_air_gapped else _invite(agent, name)
+    invitation = None if name == agent.settings.name or agent.is_air_gapped else build_invitation(agent, name)
     block = KeyBlock(
         signer=agent.settings.name,
         signed_at=now(),
@@ -160,17 +160,6 @@ def _block(
             return None, True
         raise
     return str(invitation) if (name, block.invitation) in state.invitations(at=now()) else None, False
-
-
-def _invite(agent: Agent, name: str) -> Invitation:
-    settings = agent.settings
-    certificate = settings.read_certificate()
-    return Invitation(
-        name=name,
-        organization=settings.organization,
-        address=settings.coordinator,
-        fingerprint=certificate_fingerprint(certificate) if certificate else b"",
-    )
 
 
 def _draw_blocked(

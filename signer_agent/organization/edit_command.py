@@ -3,31 +3,32 @@
 
 import os
 import subprocess
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime
 
 from quorumseal.cli.options import AgentOptions, add_agent_options, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
-from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.platforms.programs import DEFAULT_EDITOR, split_command
 from quorumseal.policy.fingerprints import read_fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
 from quorumseal.policy.policy_diff import compare_policies
-from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change, select_enrollments
 from quorumseal.policy.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.retirement import draft_new_log, select_retired
-from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.organization import proposals
 from signer_agent.organization.shipped_changes import digest_of_list, upload_again
+from signer_agent.organization.sign_command import can_offer
 from signer_agent.replica.errors import explain
 from signer_agent.signing.statements import now
 from signer_agent.startup import open_agent
@@ -38,21 +39,32 @@ with "quorumseal policy sign".
 
 Without FILE or options, this command opens policy.toml in your editor. The new
 policy revokes all blocked keys, unless you keep them with --unblock. You must
-name each blocked offline key in either --unblock or --revoke-key. You never
-type in signers' keys: they are enrolled with "join" and "key rotate"."""
+name each blocked offline key in either --unblock or --revoke-key.
+
+To add or remove a signer, or to change their roles, use "quorumseal team"."""
 
 
-class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
+class RevocationOptions:
+    """The options that ``add_revocation_options`` adds."""
+
+    revoke_key: list[str]
+    unblock: list[str]
+
+    @property
+    def revoked(self) -> frozenset[str]:
+        return frozenset(map(read_fingerprint, self.revoke_key))
+
+    @property
+    def unblocked(self) -> frozenset[str]:
+        return frozenset(map(read_fingerprint, self.unblock))
+
+
+class Options(AgentOptions, YesOption, proposals.KeyChangeOptions, RevocationOptions):
     """The options of ``quorumseal policy edit``."""
 
     file: str | None
-    add: list[tuple[str, frozenset[str]]]
     add_product: list[tuple[str, str]]
     require: list[str]
-    machine: bool
-    remove: list[str]
-    revoke_key: list[str]
-    unblock: list[str]
     renew: bool
     renew_root: bool
     new_log: bool
@@ -64,40 +76,11 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("file", nargs="?", metavar="FILE", help='an edited copy of the output of "policy show --toml"')
-    add(
-        "--add",
-        action="append",
-        default=[],
-        type=_read_member,
-        metavar="NAME[=ROLE,…]",
-        help="add a signer who has joined, or give a signer more roles",
-    )
-    add("--machine", action="store_true", help="add the signers named by --add as machine signers")
     about = "require an approval from this role for every release, and let the role veto"
     add("--require", action="append", default=[], type=read_name, metavar="ROLE", help=about)
     about = "add a product with the same rules as the product LIKE (default: as all other products)"
     add("--add-product", action="append", default=[], type=_read_product, metavar="NAME[=LIKE]", help=about)
-    add(
-        "--remove",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="remove a signer; past approvals stay valid",
-    )
-    add(
-        "--revoke-key",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="revoke a signer's current and former everyday keys, or one key by its fingerprint",
-    )
-    add(
-        "--unblock",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="unblock the keys of a signer, or one key by its fingerprint",
-    )
+    add_revocation_options(parser)
     proposals.add_key_change_options(parser)
     add("--shipped", metavar="FILE", help='acknowledge the items in a list from "monitor --accept"')
     add("--renew", action="store_true", help="make the policy valid for one year from now")
@@ -124,15 +107,20 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
+def add_revocation_options(parser: ArgumentParser) -> None:
+    """Add the options that revoke or unblock keys, which ``team remove`` has too."""
+    about = "revoke a signer's current and former everyday keys, or one key by its fingerprint"
+    parser.add_argument("--revoke-key", action="append", default=[], metavar="NAME", help=about)
+    about = "unblock the keys of a signer, or one key by its fingerprint"
+    parser.add_argument("--unblock", action="append", default=[], metavar="NAME", help=about)
+
+
 def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
-        add=dict(options.add),
         products=dict(options.add_product),
         required_roles=frozenset(options.require),
-        as_machines=options.machine,
-        remove=frozenset(options.remove),
-        revoke=frozenset(map(read_fingerprint, options.revoke_key)),
-        unblock=frozenset(map(read_fingerprint, options.unblock)),
+        revoke=options.revoked,
+        unblock=options.unblocked,
         confirmed=frozenset(options.key),
         since=options.since,
         renew=options.renew,
@@ -164,7 +152,7 @@ def run(options: Options) -> int:
             if copies:
                 config = replace(config, settings=replace(config.settings, shipped=next(iter(copies))))
                 edit_options = replace(edit_options, shipped_copies=copies)
-            exit_code = _propose(agent, config, edit_options, as_json=options.json)
+            exit_code = propose(agent, config, edit_options, as_json=options.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
@@ -184,16 +172,25 @@ def read_policy_file(path: str, current: PolicyConfig | None = None) -> PolicyCo
 
 
 def draft_checked(
-    agent: Agent, config: PolicyConfig, options: PolicyEditOptions, context: PolicyContext
+    agent: Agent,
+    config: PolicyConfig,
+    options: PolicyEditOptions,
+    context: PolicyContext,
+    enrollments: Sequence[Enrollment] | None = None,
 ) -> Proposal:
-    """Draft a proposal, and apply the same checks to it that the other administrators will apply."""
+    """Draft a proposal, and apply the same checks to it that the other administrators will apply.
+
+    By default, the draft uses the pending enrollments of the signers whom the change names.
+    """
     if config.organization != (joined := context.state.root.organization):
         reason = f"The policy file is for {config.organization}, but you are a member of {joined}"
         command = agent.home.command("policy show --toml")
         raise UserFacingError(
             "policy.incorrect", reason, "To print your current policy, run:", command=command
         )
-    enrollments = proposals.open_enrollments(agent.transport.get_pending(), context.state)
+    if enrollments is None:
+        pending = proposals.open_enrollments(agent.transport.get_pending(), context.state)
+        enrollments = select_enrollments(pending, config, options, context)
     proposal = draft_change(config, options, enrollments, context, at=now())
     check_change(proposal, context, at=now())
     return proposal
@@ -202,12 +199,20 @@ def draft_checked(
 def propose_policy(options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions) -> int:
     """Propose and sign a policy change for another command, such as a change that lists a new release key."""
     with open_agent(options) as agent:
-        return _propose(agent, config, edit_options, as_json=options.json)
+        return propose(agent, config, edit_options, as_json=options.json)
 
 
-def _propose(agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, as_json: bool) -> int:
+def propose(
+    agent: Agent,
+    config: PolicyConfig,
+    options: PolicyEditOptions,
+    enrollments: Sequence[Enrollment] | None = None,
+    *,
+    as_json: bool,
+) -> int:
+    """Propose and sign a change, or sign another administrator's proposal of exactly the same change."""
     context = proposals.read_policy_context(agent)
-    state, proposal = context.state, draft_checked(agent, config, options, context)
+    state, proposal = context.state, draft_checked(agent, config, options, context, enrollments)
     if not options.renew and not compare_policies(
         state.root, state.policy, proposal.root or state.root, proposal.policy
     ):
@@ -217,6 +222,13 @@ def _propose(agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, 
         )
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
+    for other in proposals.find_competing(agent, agent.transport.get_pending()):
+        # Drafts of the same change differ only in the newest release that each administrator has seen.
+        is_same = (
+            replace(other.policy, digest=proposal.policy.digest, seen=proposal.policy.seen) == proposal.policy
+        )
+        if is_same and can_offer(other, context, options):
+            return proposals.show_and_sign(agent, other, context, options, as_json=as_json)
     return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
 
@@ -252,11 +264,3 @@ def _edit(agent: Agent, config: PolicyConfig) -> str:
 def _read_product(text: str) -> tuple[str, str]:
     name, _, like = text.partition("=")
     return read_name(name), read_name(like) if like else ""
-
-
-def _read_member(text: str) -> tuple[str, frozenset[str]]:
-    name, _, roles = text.partition("=")
-    try:
-        return check_name(name), frozenset(map(check_name, filter(None, roles.split(","))))
-    except FormatError:
-        raise ArgumentTypeError("expected lowercase names, like dave=engineering,release") from None

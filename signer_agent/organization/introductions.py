@@ -32,7 +32,7 @@ from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import load_policy
-from quorumseal.rpc.invitations import Invitation, read_invitation
+from quorumseal.rpc.invitations import Invitation, certificate_fingerprint, read_invitation
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
@@ -47,6 +47,18 @@ class SentCode(Frozen, kw_only=False):
 
     inviter: str
     code: str
+
+
+def build_invitation(agent: Agent, name: str) -> Invitation:
+    """Return an invitation with a new secret, and with the address and certificate that this agent uses."""
+    settings = agent.settings
+    certificate = settings.read_certificate()
+    return Invitation(
+        name=name,
+        organization=settings.organization,
+        address=settings.coordinator,
+        fingerprint=certificate_fingerprint(certificate) if certificate else b"",
+    )
 
 
 def write_invitation(invitation: Invitation, state: LogState, inviter: str) -> str:

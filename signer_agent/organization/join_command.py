@@ -327,18 +327,18 @@ def _draw_unlisted_signer(
     if is_invited or is_listed(agent):  # An administrator's command is already waiting for the reply.
         return
     if name not in keyring.signing:
-        subcommand = f"edit --add {name}=ROLE"
+        subcommand = f"team add {name} ROLE"
     elif not keyring.signing[name]:
-        subcommand = "sign"
+        subcommand = f"team add {name}"
     elif state.blocked & {key.id for key in keyring.keys_of(name)}:
-        subcommand = "sign --since TIME"
+        subcommand = "policy sign --since TIME"
         screen.line(
             "Also tell the administrators the last TIME at which you are sure that your old keys were safe."
         )
     else:
-        subcommand = f"edit --add {name}"
+        subcommand = f"team reset {name}"
     hint = " (with --machine for a machine signer)" if name not in keyring.signing else ""
-    screen.command(f"To propose the change, an administrator runs{hint}:", f"quorumseal policy {subcommand}")
+    screen.command(f"To propose the change, an administrator runs{hint}:", f"quorumseal {subcommand}")
 
 
 def _own_json(agent: Agent, keys: tuple[Key, ...] | None = None) -> dict[str, object]:

@@ -35,9 +35,12 @@ from quorumseal.messages.formatting import (
     format_log_verification_code,
     format_verification_code,
 )
+from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.fingerprints import digit_groups, without_separators
+from quorumseal.policy.policy_config import necessary_administrators
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_checks import check_first_policy
+from quorumseal.policy.report_types import notice
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import MemoryStore
@@ -57,7 +60,13 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
-from signer_agent.organization.screens import draw_code, draw_first_policy, draw_policy
+from signer_agent.organization.screens import (
+    confirm_no_spare,
+    draw_code,
+    draw_first_policy,
+    draw_marked,
+    draw_policy,
+)
 from signer_agent.replica.replica import Replica
 from signer_agent.signing.statements import now
 
@@ -201,6 +210,13 @@ class JoinConfirmation:
         else:
             check_code_of_policy(self._code, policy)
         self._confirm(format_verification_code(policy.digest), signs=signs, draw_all=draw_all)
+        # A team of two has no choice, but a team that has left someone out could wait for them instead.
+        is_incomplete = not all(signer.keys for signer in policy.signers)
+        if signs and is_incomplete and (names := necessary_administrators(root)):
+            draw_marked(
+                screen, Severity.WARNING, notice_texts([notice("no_spare_administrator", names=names)])
+            )
+            confirm_no_spare(yes=self._yes)
         replace_file(self._confirmed_file, f"{root.digest} {policy.digest}".encode())
 
     def _has_confirmed(self, root: str, policy: str) -> bool:

@@ -7,10 +7,9 @@ proposal that gets signed is the one that was displayed.
 
 from argparse import ArgumentParser, ArgumentTypeError
 from base64 import b32encode
-from collections.abc import Mapping
+from collections.abc import Sequence, Set
 from contextlib import suppress
 from datetime import UTC, datetime
-from types import MappingProxyType
 from typing import Final
 
 from quorumseal.cli.prompts import confirm
@@ -19,13 +18,14 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.messages.formatting import all_of, awaited_text, expiry_text, root_text
-from quorumseal.messages.policy_changes import changes_to_json
+from quorumseal.messages.policy_changes import changes_to_json, summary_text
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.key_confirmation import Reply, find_reply, find_unconfirmed_keys, hide_keys
 from quorumseal.policy.key_kinds import warn_of_classical_signatures
 from quorumseal.policy.policy_config import offline_keys_of
+from quorumseal.policy.policy_diff import compare_policies
 from quorumseal.policy.policy_edits import PolicyEditOptions, assumed_theft_time
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_review import (
@@ -38,11 +38,19 @@ from quorumseal.policy.proposal_review import (
 )
 from quorumseal.policy.retirement import is_retirement
 from quorumseal.record.severity import Severity
+from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
-from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
+from quorumseal.rules.proposals import (
+    Enrollment,
+    Proposal,
+    awaited_signers,
+    can_add_signature,
+    open_enrollment,
+    sign_proposal,
+)
 from quorumseal.statements.policy_settings import discarded_of, status_url_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
@@ -54,7 +62,13 @@ from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.introductions import confirm_new_keys, own_replies
 from signer_agent.organization.key_selection import find_key
-from signer_agent.organization.screens import TRANSFER_HINT, draw_marked, draw_review, open_screen
+from signer_agent.organization.screens import (
+    TRANSFER_HINT,
+    confirm_no_spare,
+    draw_marked,
+    draw_review,
+    open_screen,
+)
 from signer_agent.organization.shipped_changes import (
     draw_shipped_changes,
     shipped_of,
@@ -180,6 +194,10 @@ def show_and_sign(
     )
     theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since
     review = review_change(proposal, context, since=theft, at=now())
+    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
+    own = {*filter(None, map(find_key, sources))}
+    if _has_already_signed(agent, proposal, review, own, state):
+        return report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
     question = f"Sign this change to {state.root.organization}'s policy?"
     if review.signed_by:
         question += (
@@ -196,13 +214,9 @@ def show_and_sign(
     unconfirmed = find_unconfirmed_keys(proposal, state, enrollments, own_replies(agent))
     draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
-    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
-    classical = warn_of_classical_signatures(proposal, context, {*filter(None, map(find_key, sources))})
-    draw_marked(screen, Severity.WARNING, notice_texts(classical))
-    competing = _find_competing(agent, proposal)
-    for name, signers in competing.items():
-        text = f"Adopting this change invalidates another proposal, which {all_of(signers)} signed: {name}"
-        screen.say(Severity.FACT, text, indent=GAP)
+    draw_marked(screen, Severity.WARNING, notice_texts(warn_of_classical_signatures(proposal, context, own)))
+    competing = find_competing(agent, agent.transport.get_pending(), proposal)
+    draw_competing(agent, screen, competing)
     if theft and is_assumed:
         text = f"The assumed time of the theft is {time_text(theft)}. To correct it, add --since TIME."
         screen.say(Severity.UNKNOWN, text, indent=GAP)
@@ -239,7 +253,12 @@ def show_and_sign(
             cause="unproven",
         )
     confirm_new_keys(agent, screen, proposal, state, enrollments, options)
-    confirm(yes=options.is_unattended)
+    # A stolen key must be revocable at once, and by a script, even if that leaves no administrator to spare.
+    is_urgent = options.is_unattended and not revoked.isdisjoint(listed_keys(state.policy, state.root))
+    if review.leaves_no_spare and not is_urgent:
+        confirm_no_spare(yes=options.is_unattended)
+    else:
+        confirm(yes=options.is_unattended)
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
@@ -250,11 +269,49 @@ def show_and_sign(
     return report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
 
 
-def _find_competing(agent: Agent, proposal: Proposal) -> dict[str, tuple[str, ...]]:
-    """Return the names of the other partly signed proposals, with the administrators who signed each."""
-    proposed = open_proposals(agent.transport.get_pending(), agent)
-    signers = {name_of(other): sponsors_of(other, agent.state) for other in proposed}
-    return {name: members for name, members in signers.items() if members and name != name_of(proposal)}
+def _has_already_signed(
+    agent: Agent, proposal: Proposal, review: ProposalReview, own: Set[Key], state: LogState
+) -> bool:
+    """Return whether the user has signed all that they can. Raise an error if their keys would not count."""
+    if any(can_add_signature(proposal, key.id, state) for key in own):
+        return False
+    signed = {signature.keyid for signature in (*proposal.root_signatures, *proposal.policy_signatures)}
+    if agent.settings.name in review.signed_by or any(key.id in signed for key in own):
+        return True
+    if any(key.id in state.blocked for key in own):
+        reason = "Nothing was signed, because your key is blocked and does not count for this change"
+        raise UserFacingError("key.blocked", reason, "Ask the other administrators to sign the change.")
+    if own:
+        reason = "Nothing was signed, because another of your keys has already signed this proposal"
+        raise UserFacingError("proposal.not_allowed", reason, "Ask the other administrators to sign it.")
+    return False
+
+
+def find_competing(
+    agent: Agent, pending: PendingPolicyChanges, own: Proposal | None = None
+) -> list[Proposal]:
+    """Return the proposals other than ``own`` that an administrator has signed."""
+    signed = (proposal for proposal in open_proposals(pending, agent) if sponsors_of(proposal, agent.state))
+    return [proposal for proposal in signed if own is None or name_of(proposal) != name_of(own)]
+
+
+def draw_competing(agent: Agent, screen: Screen, competing: Sequence[Proposal]) -> None:
+    """Warn about the other open proposals, if there are any."""
+    if competing:
+        others = "Other proposals are" if competing[1:] else "Another proposal is"
+        text = f"{others} already open. Adopting one proposal invalidates all others."
+        screen.say(Severity.WARNING, text, indent=GAP)
+        draw_summaries(agent, screen, competing)
+
+
+def draw_summaries(agent: Agent, screen: Screen, proposed: Sequence[Proposal]) -> None:
+    """Draw who has signed each proposal, its main changes, and the command that reviews it."""
+    state = agent.state
+    for proposal in proposed:
+        changes = compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy)
+        authors = all_of(sponsors_of(proposal, state) or ["the operator"])
+        screen.say(Severity.FACT, f"From {authors}: {summary_text(changes)}", indent=GAP)
+        screen.command("", agent.home.command(f"policy sign {name_of(proposal)}"))
 
 
 def report_proposal(
@@ -265,7 +322,7 @@ def report_proposal(
     *,
     since: datetime | None,
     as_json: bool,
-    competing: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
+    competing: Sequence[Proposal] = (),
 ) -> int:
     """Report the status of a proposal that the user has signed, and return the command's exit code.
 
@@ -288,10 +345,12 @@ def report_proposal(
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
         answer["interrupted"] = [ceremony.release for ceremony in state.open_ceremonies.values() if adopted]
         changes = {"differences": changes_to_json(review.differences), "void": review.invalidated}
-        print_json({**answer, **changes, **report.to_json(), "stale": [*competing] if adopted else []})
+        print_json(
+            {**answer, **changes, **report.to_json(), "stale": [*map(name_of, competing)] if adopted else []}
+        )
     elif is_adopted:
         report.draw(screen, agent)
-        stale_signers = {member for members in competing.values() for member in members}
+        stale_signers = {member for other in competing for member in sponsors_of(other, state)}
         _draw_adopted(
             agent, screen, review, has_new_root=proposal.root is not None, stale_signers=stale_signers
         )
@@ -303,8 +362,12 @@ def report_proposal(
     elif agent.is_air_gapped:
         screen.say(Severity.WAITING, f"You signed the proposal. {TRANSFER_HINT}")
     else:
-        waiting_for = awaited_text(missing_signatures(proposal, state))
-        screen.say(Severity.WAITING, f"You signed the proposal. It is waiting for {waiting_for}.")
+        missing = missing_signatures(proposal, state)
+        screen.say(Severity.WAITING, f"You signed the proposal. It is waiting for {awaited_text(missing)}.")
+        if any(agent.settings.name in group.names for group in missing):
+            screen.add(
+                "Your old key and your new key must both sign, and this computer has only one of them."
+            )
         if proposal.policy.log.key != state.policy.log.key:  # Only a recovery replaces the log key.
             screen.command("If the operator has sent them an invitation, they run:", "quorumseal join -")
         screen.command(

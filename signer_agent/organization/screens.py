@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Final
 
+from quorumseal.cli.prompts import declined, is_confirmed
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.messages.first_policy import describe_first_policy
 from quorumseal.messages.policy_changes import change_text
@@ -81,3 +83,17 @@ def draw_review(screen: Screen, review: ProposalReview, *, if_unchanged: str) ->
     draw_marked(screen, Severity.FACT, notice_texts(review.consequences))
     draw_marked(screen, Severity.WARNING, notice_texts(review.warnings))
     draw_marked(screen, Severity.UNKNOWN, notice_texts(review.unknowns))
+
+
+def confirm_no_spare(*, yes: bool) -> None:
+    """Make the user type "no spare" to sign a policy that one lost key would lock. ``--yes`` is refused."""
+    if yes:
+        raise UserFacingError(
+            "proposal.needs_review",
+            "Nothing was signed, because --yes cannot agree to a policy that leaves no spare administrator",
+            'Keep one more administrator, for example with the --successor option of "team remove". To '
+            "accept the risk instead, run this command again in a terminal without --yes.",
+            cause="no_spare",
+        )
+    if not is_confirmed("sign", word="no spare"):
+        raise declined()

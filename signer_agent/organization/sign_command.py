@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal policy sign``, with which an administrator reviews and signs a proposal."""
 
+import sys
 from argparse import ArgumentParser
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
@@ -8,7 +9,11 @@ from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.messages.formatting import all_of
 from quorumseal.policy.key_and_release_history import PolicyContext
-from quorumseal.policy.key_confirmation import check_replies_listed
+from quorumseal.policy.key_confirmation import (
+    check_all_confirmed,
+    check_replies_listed,
+    find_unconfirmed_keys,
+)
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_diff import compare_policies
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
@@ -18,15 +23,16 @@ from quorumseal.policy.proposal_checks import (
     check_since,
     check_sponsored,
 )
-from quorumseal.policy.proposal_review import blocked_signers_of, review_change, sponsors_of
+from quorumseal.policy.proposal_review import blocked_signers_of, sponsors_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.seals import has_seal
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
-from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.organization import proposals
+from signer_agent.organization.introductions import own_replies
 from signer_agent.organization.screens import open_screen
 from signer_agent.organization.shipped_changes import add_shipped_option, digest_of_list
 from signer_agent.replica.errors import seal_error
@@ -95,7 +101,7 @@ def sign_pending_proposal(
                     f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
                     " To sign it anyway, get its name from the administrator who proposed it."
                 )
-        sound = [proposal for proposal in proposed if _can_offer(proposal, context, options)]
+        sound = [proposal for proposal in proposed if can_offer(proposal, context, options)]
         if sound:
             proposal = _choose(agent, sound, context)
             if options.is_unattended:
@@ -112,10 +118,8 @@ def sign_pending_proposal(
                 return ExitCode.DONE
             check_change(proposal, context, at=now())
             proposals.check_may_propose(agent, proposal)
-    review = review_change(proposal, context, at=now())
-    name = agent.settings.name
-    if name in review.signed_by and name not in awaited_signers(proposal, state):
-        return proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
+            if options.is_unattended:
+                _check_key_owners_named(agent, proposal, options)
     return proposals.show_and_sign(agent, proposal, context, options, as_json=as_json)
 
 
@@ -136,6 +140,16 @@ def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyCont
     )
 
 
+def _check_key_owners_named(agent: Agent, proposal: Proposal, options: PolicyEditOptions) -> None:
+    """Refuse to draft a new key for a signer whom the user has not named, even if the old key vouches for it.
+
+    Otherwise, a thief could rotate a stolen key, and wait for someone's ``--yes`` to propose the new key.
+    """
+    named = {reply.name for reply in options.confirmed}
+    unconfirmed = find_unconfirmed_keys(proposal, agent.state, (), own_replies(agent))
+    check_all_confirmed([name for name in unconfirmed if name not in named], ())
+
+
 def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
     """Explain why a new log that seals another history is not offered, instead of finding nothing to sign."""
     state, stale, policies = agent.state, agent.sync_error, (found.policy for found in pending.proposals)
@@ -153,7 +167,7 @@ def _check(proposal: Proposal, context: PolicyContext, options: PolicyEditOption
         check_since(proposal, context, options.since)
 
 
-def _can_offer(proposal: Proposal, context: PolicyContext, options: PolicyEditOptions) -> bool:
+def can_offer(proposal: Proposal, context: PolicyContext, options: PolicyEditOptions) -> bool:
     """Return whether a proposal may be offered to a signer who did not specify it by name.
 
     A proposal may come from a thief if a blocked key signed it, or if it ignores a block. Only a new log may
@@ -176,10 +190,14 @@ def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Prop
     name, state = agent.settings.name, context.state
     waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
     if len(waiting) > 1:
-        reason = f"Several proposals are waiting for you: {all_of(map(proposals.name_of, waiting))}"
-        next_step = "Specify one of the proposals by name. To review the last one, run:"
-        command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
-        raise UserFacingError("proposal.name", reason, next_step, cause="several", command=command)
+        screen = Screen(sys.stderr)
+        screen.say(
+            Severity.WAITING, f"{len(waiting)} proposals are waiting for you, and only one can be adopted."
+        )
+        proposals.draw_summaries(agent, screen, waiting)
+        reason = "Nothing was signed, because several proposals are waiting for you"
+        next_step = "To review one of the proposals, run the command that is shown below it."
+        raise UserFacingError("proposal.name", reason, next_step, cause="several")
     return (waiting or sound)[-1]
 
 

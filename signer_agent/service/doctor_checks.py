@@ -23,10 +23,11 @@ from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.messages.formatting import unconfirmed_texts
+from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.platforms.files import find_directory_fix
 from quorumseal.platforms.support import check_unix
 from quorumseal.policy.fingerprints import fingerprint
-from quorumseal.policy.policy_warnings import RENEWAL_NOTICE
+from quorumseal.policy.policy_warnings import RENEWAL_NOTICE, find_jobs_without_account
 from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys
 from quorumseal.statements.notes import require_readable
 from quorumseal.terminal.times import day_text
@@ -150,6 +151,9 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     require_readable(agent.state.settings)
     state, at = agent.state, datetime.now(UTC)
     yield from (failed_check(*unconfirmed_texts(late)) for late in state.lagging_publishers if late.due <= at)
+    for job in find_jobs_without_account(state.policy):
+        problem, _, next_step = notice_texts([job])[0].partition(". ")
+        yield warning(problem, next_step)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
         yield failed_check(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)

@@ -124,6 +124,10 @@ class RunningExample:
         check_output(self._example.output, self.printed)
         return self.printed
 
+    def type(self, answer: str) -> None:
+        """Type a line at the terminal."""
+        os.write(self._terminal, f"{answer}\n".encode())
+
     def _read(self) -> None:
         with suppress(OSError):  # Reading fails when the command has closed the terminal.
             while chunk := os.read(self._terminal, 1 << 16):
@@ -137,7 +141,7 @@ class RunningExample:
         for index, line in enumerate(self._answers):
             if f"{line} ".startswith(prompt):
                 del self._answers[: index + 1]
-                os.write(self._terminal, f"{line[len(prompt) :]}\n".encode())
+                self.type(line[len(prompt) :])
                 return
 
 

@@ -70,12 +70,14 @@ def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg)
     guide = Guide("how-to/rebuild.md", team)
     invitation = re.findall(r"\S+@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))[0]
     guide.run("rebuilder", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
+    guide.run("alice", "quorumseal team add", add="--key REPLY --yes")
+    team.sign_proposal("bob", f"--key {guide.values['REPLY']}")
     guide.run("alice", "quorumseal policy show")
     policy = team.computer("alice") / "policy.toml"
     quorum = "quorum = { engineering = 1, release = 1, security = 1 }\n"
     policy.write_text(policy.read_text().replace(quorum, guide.block("toml")))
-    guide.run("alice", "quorumseal policy edit", add="--key REPLY --yes")
-    team.sign_proposal("bob", f"--key {guide.values['REPLY']}")
+    guide.run("alice", "quorumseal policy edit", add="--yes")
+    team.sign_proposal("bob")
 
     builds, settings = (
         team.computer("rebuilder") / "builds",

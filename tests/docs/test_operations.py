@@ -187,14 +187,6 @@ def test_the_remedies_of_the_troubleshooting_guide_work(team: ProcessOrg) -> Non
     guide.run("bob", "quorumseal agent run")
     Guide("how-to/artifact-storage.md", team).run(OPERATOR, "quorumseal doctor")
 
-    invitation = guide.run(OPERATOR, "quorumseal coordinator invite carol")
-    guide.values["INVITATION"] = invitation_in(invitation, "carol")
-    guide.run("carol", "mv")
-    guide.run("carol", "quorumseal join", add=NEW_KEY)
-    guide.run("alice", "quorumseal policy edit --add")
-    team.sign_proposal("bob")
-    team.release("1.1")
-    assert team.state("1.1") == "approved"
     team.publish("widget@1.0")
     assert team.verify("1.0").exit == 0
 

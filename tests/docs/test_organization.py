@@ -2,12 +2,13 @@
 """Runs the first tutorial, and the guides about an organization's policy, signers, and keys."""
 
 import re
+import signal
 from datetime import UTC, datetime
 
 import pytest
 
 from tests.docs.concepts import CONCEPTS, find_other_concepts
-from tests.docs.guide import DOCS, Example, Guide, RunningExample, check_output, read_examples
+from tests.docs.guide import DOCS, Example, Guide, RunningExample, read_examples
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
@@ -87,17 +88,20 @@ def test_init_warns_about_a_role_that_no_rule_can_require(team: ProcessOrg) -> N
 
 def test_a_signer_is_added_and_removed(team: ProcessOrg) -> None:
     guide = Guide("how-to/signers.md", team.create_organization())
-    guide.values["INVITATION"] = invitations_in(guide.run(OPERATOR, "quorumseal coordinator invite"))["dave"]
+    waiting = guide.start("alice", "quorumseal team add")
+    eventually(lambda: waiting.printed.endswith("team add dave engineering\n"))
+    waiting.process.send_signal(signal.SIGINT)
+    guide.values["dave@acme@..."] = re.findall(r"dave@\S+", waiting.finish(exit_code=130))[0]
     guide.run("dave", "quorumseal join", add=PLAIN)
-    guide.run("alice", "quorumseal policy edit --add dave=engineering")
+    guide.run("alice", "quorumseal team add")
     assert "status file" not in guide.run("bob", "quorumseal policy sign")
     team.release("1.0", by="dave")
     assert team.state("1.0") == "approved"
-    shown = guide.run("alice", "quorumseal policy edit --add dave=legal", add="--yes")
-    check_output("1 approval each from engineering, release, security, and legal", shown)
-    guide.run("alice", "quorumseal policy edit --remove")
-    proposals = team.run("bob", "policy show --json").json["proposals"]
-    guide.run("bob", "quorumseal policy sign", add=proposals[-1]["proposal"])
+    guide.run("alice", "quorumseal team roles")
+    team.sign_proposal("bob")
+    guide.run("alice", "quorumseal team reset", add="--yes", exit_code=5)
+    guide.run("alice", "quorumseal team remove")
+    guide.run("bob", "quorumseal policy sign")
     guide.check_all_ran()
 
 

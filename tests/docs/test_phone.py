@@ -55,7 +55,7 @@ def test_the_guide_to_phone_approvals_adds_a_passkey_to_the_policy(team: Process
         (link,) = re.findall(r"\S+/#join/\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))
         enroll_passkey(link, dashboard)
         guide.values["FINGERPRINT"] = fingerprint(key("pia/phone"))
-        assert f"registered at {PAGE}" in guide.run("alice", "quorumseal policy edit")
+        assert f"registered at {PAGE}" in guide.run("alice", "quorumseal team add")
         assert "The new policy is now active" in guide.run("bob", "quorumseal policy sign")
     guide.check_all_ran()
 

@@ -24,11 +24,13 @@ from tests.signer_agent.publisher.harness import (
 pytestmark = pytest.mark.slow
 
 
-def join(guide: Guide, computer: str, add: str = "") -> None:
-    """Run the guide's invitation and its ``join``."""
+def join(team: ProcessOrg, guide: Guide, computer: str, add: str = "") -> None:
+    """Run the guide's invitation and its ``join``, and have the administrators add the machine signer."""
     invited = guide.run(OPERATOR, "quorumseal coordinator invite")
     guide.values["INVITATION"] = re.findall(r"\S+@acme@\S+", invited)[0]
     guide.run(computer, "quorumseal join", add=add)
+    guide.run("alice", "quorumseal team add", add="--yes")
+    team.sign_proposal("bob", f"--key {guide.values['REPLY']}")
 
 
 def write_policy(team: ProcessOrg, *, requesters: str = "", tables: str = "") -> None:
@@ -48,7 +50,7 @@ def test_init_prints_a_workflow_for_the_job_in_the_guide(team: ProcessOrg, page:
 
 def test_a_job_can_be_added_to_an_existing_organization(team: ProcessOrg) -> None:
     guide = Guide("how-to/github-actions.md", team.create_organization())
-    join(guide, OPERATOR, f"{team.code_option()} --yes")
+    join(team, guide, OPERATOR, f"{team.code_option()} --yes")
     team.stop()
     with (team.computer(OPERATOR) / DIRECTORY / "coordinator.toml").open("a") as settings:
         settings.write(guide.block("toml"))
@@ -63,7 +65,7 @@ def test_a_job_can_be_added_to_an_existing_organization(team: ProcessOrg) -> Non
 
 def test_a_pipeline_with_its_own_key_requests_and_verifies_a_release(team: ProcessOrg) -> None:
     guide, runner = Guide("how-to/other-ci.md", team.create_organization()), team.computer("runner")
-    join(guide, "runner")
+    join(team, guide, "runner")
     write_policy(team, requesters="builders")
     guide.run("alice", "quorumseal policy edit", add="--yes")
     team.sign_proposal("bob")
@@ -84,7 +86,7 @@ def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> N
     guide, server = Guide("how-to/publisher.md", team.create_organization()), team.computer("publisher")
     directory = Guide("how-to/publish-directory.md", team)
     guide.values["--at-login"] = "--no-at-login"  # The test starts the agent itself, without systemd.
-    join(guide, "publisher", f"INVITATION {team.code_option()} --yes")
+    join(team, guide, "publisher", f"INVITATION {team.code_option()} --yes")
     write_policy(team, tables=guide.block("toml"))
     guide.run("alice", "quorumseal policy edit")
     team.sign_proposal("bob")
@@ -150,7 +152,7 @@ def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(te
         guide.run("owner", "quorumseal monitor --shipped")
 
         change_policy(team, guide.block("toml").replace("https://pypi.acme.example", index.url))
-        join(guide, "monitor", f"INVITATION {team.code_option()} --yes")
+        join(team, guide, "monitor", f"INVITATION {team.code_option()} --yes")
         settings = team.computer("monitor") / ".quorumseal/agent.toml"
         settings.write_text(f'fetch = ["{index.url}/"]\n{settings.read_text()}\n[monitor]\n')
         guide.run("monitor", "quorumseal monitor --accept")

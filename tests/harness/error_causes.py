@@ -13,7 +13,7 @@ _PHRASES: Final = {
     "key.kms replaced": "The signature from {key} does not match",
     "key.unlisted argument": "No policy has ever listed a signer named",
     "proposal.name missing": "--yes requires the name of another administrator's proposal",
-    "proposal.name several": "Several proposals are waiting for you",
+    "proposal.name several": "several proposals are waiting for you",
     "proposal.name unknown": "There is no open proposal named",
     "proposal.needs_review unproven": "--yes cannot invalidate releases",
     "proposal.needs_review unseen_blocks": "--yes cannot confirm the blocks",

@@ -25,7 +25,7 @@ def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
     with vault.sealed():
         assert "is sealed" in team.run("ci", join, exit_code=3).text
     fingerprint = re.findall(r"(?:\d{5}-){9}\d{5}", team.run("ci", join, exit_code=None).text)[0]
-    team.run("alice", f"policy edit --add ci=engineering --machine --key ci/{fingerprint} --yes")
+    team.run("alice", f"team add ci engineering --machine --key ci/{fingerprint} --yes")
     team.sign_proposal("bob")
 
     (team.computer("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))
@@ -34,8 +34,8 @@ def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
         team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", exit_code=3).code_and_cause
         == "key.kms replaced"
     )
-    team.run("ci", "key rotate --key hv:story-ci/2#ci-2.pem --yes")
-    team.run("alice", "policy sign --yes")
+    rotated = team.run("ci", "key rotate --key hv:story-ci/2#ci-2.pem --yes")
+    team.run("alice", f"policy sign --key {rotated.reply} --yes")
     team.sign_proposal("bob")
     vault.call("POST", "transit/keys/story-ci/config", min_encryption_version=2)
     team.release("1.0", by="bob", approvers="ci carol")

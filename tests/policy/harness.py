@@ -17,6 +17,7 @@ from quorumseal.policy.key_confirmation import Reply, check_all_confirmed, find_
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.report_types import PolicyError
+from quorumseal.policy.team_changes import remove_signers
 from quorumseal.rules.proposals import Enrollment, Proposal, sign_proposal
 from tests.harness.documents import START
 from tests.harness.in_memory_org import InMemoryOrg
@@ -106,8 +107,11 @@ def context_of(org: InMemoryOrg) -> PolicyContext:
 
 
 def draft_edit(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> Proposal:
-    config = policy_config_of(org.state.root, org.state.policy)
-    edit = PolicyEditOptions(**options)
+    """Draft a change. ``add`` has the roles that people gain, and lets them enroll. ``remove`` has names."""
+    config = remove_signers(policy_config_of(org.state.root, org.state.policy), options.pop("remove", set()))
+    added = {name: {*roles, *config.people.get(name, ())} for name, roles in options.pop("add", {}).items()}
+    config = replace(config, people={**config.people, **{name: frozenset(added[name]) for name in added}})
+    edit = PolicyEditOptions(new_keys_for=frozenset(added), **options)
     proposal = draft_change(config, edit, enrollments, context_of(org), at=org.now)
     if edit.is_unattended:
         check_all_confirmed(

@@ -20,6 +20,7 @@ from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.proposal_review import ProposalReview, review_change
+from quorumseal.policy.team_changes import remove_signers
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.statements.policy_settings import DkgAttestation, KeyShareHolders
 from tests.harness.documents import names
@@ -50,6 +51,7 @@ def made_by(org: InMemoryOrg, who: str = "alice carol rita", needed: int = 2) ->
 
 def checked(org: InMemoryOrg, *enrollments: Enrollment, listed: Any = LISTED, **options: Any) -> Proposal:
     config = replace(policy_config_of(org.state.root, org.state.policy), release_keys=listed)
+    config = remove_signers(config, options.pop("remove", set()))
     proposal = draft_change(config, PolicyEditOptions(**options), enrollments, context_of(org), at=org.now)
     check_change(proposal, context_of(org), at=org.now)
     return proposal

@@ -58,8 +58,6 @@ def test_an_added_signer_gets_their_enrolled_keys_and_becomes_a_witness() -> Non
     )
     assert "zed" not in roles
     assert "acme/eve" in {witness.name for witness in added.policy.log.witnesses}
-    machine = draft_edit(org, enrollment("eve"), add={"eve": names("security")}, as_machines=True)
-    assert "eve" not in machine.policy.persons
 
 
 def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_owner() -> None:
@@ -87,7 +85,7 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
             {"add": {"eve": names("")}},
             "More than one set of keys has been enrolled as eve",
         ),
-        ([], {"remove": names("eve")}, "Cannot remove eve"),
+        ([], {"remove": names("eve")}, "The policy has no signer named eve"),
         ([], {"remove": names("alice carol")}, "the policy could never change again"),
         ([], {"revoke": names("alice carol")}, "the policy could never change again"),
         ([], {"revoke": names("eve")}, "No policy has ever listed a signer or key eve"),

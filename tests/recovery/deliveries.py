@@ -20,8 +20,10 @@ publisher = "publisher"
 def add_publisher_and_signing_host(organization: RecoveryScenario) -> None:
     organization.tell("The root adds a publisher with one target, and a signing host.")
     publisher = organization.model.publisher = Member("publisher", "publishers", laptop="publisher")
-    options = f"--add publisher=publishers --machine --key publisher/{organization.join(publisher)}"
-    _adopt_target(organization, options, other_tables=signing_host.create_release_key(organization))
+    options = f"--key publisher/{organization.join(publisher)}"
+    _adopt_target(
+        organization, options, publisher, other_tables=signing_host.create_release_key(organization)
+    )
 
 
 def add_target(organization: RecoveryScenario) -> None:
@@ -29,12 +31,16 @@ def add_target(organization: RecoveryScenario) -> None:
     _adopt_target(organization)
 
 
-def _adopt_target(organization: RecoveryScenario, options: str = "", other_tables: str = "") -> None:
+def _adopt_target(
+    organization: RecoveryScenario, options: str = "", publisher: Member | None = None, other_tables: str = ""
+) -> None:
     """Add a target to the policy, and then try to get an earlier release delivered to it."""
     model, machines, name = organization.model, organization.machines, f"site{next(organization.numbers)}"
     drafter, _ = root_quorum = organization.choose_root_quorum()
-    policy_file = organization.edit_policy_file(drafter, "", other_tables + _TARGET.format(name=name))
-    organization.change_policy(f"edit {policy_file} {options}", root_quorum)
+    policy_file = organization.edit_policy_file(
+        drafter, "", other_tables + _TARGET.format(name=name), machine=publisher
+    )
+    organization.change_policy(f"policy edit {policy_file} {options}", root_quorum)
     model.targets += (name,)
     if model.unfinished_request:
         model.unfinished_request.has_new_target = True

@@ -74,8 +74,7 @@ def amend_policy(organization: RecoveryScenario) -> None:
     if request and request.policy_number == model.policy_number:
         organization.story.reach("policy change that interrupts a request")
     organization.tell("The root amends the policy.")
-    drafter, _ = root_quorum = organization.choose_root_quorum()
-    organization.change_policy(f"edit {_write_harmless_change(organization, drafter)}", root_quorum)
+    organization.change_policy(f"team roles alice {ROLES[0]},team-{next(organization.numbers)}")
 
 
 def _write_harmless_change(organization: RecoveryScenario, drafter: Member) -> str:
@@ -88,25 +87,28 @@ def rotate_key(organization: RecoveryScenario) -> None:
     member = model.theft.victim if model.theft else organization.story.choice(model.available)
     situation = "rotation after a theft" if model.theft else "rotation"
     organization.tell(f"{member.name} rotates the signing key.", situation)
-    organization.run(member, "key rotate --no-passphrase --yes")
-    organization.change_policy("sign")
+    rotated = organization.run(member, "key rotate --no-passphrase --yes")
+    organization.change_policy(f"policy sign --key {rotated.reply}")
     member.rotations += 1
 
 
 def remove_member(organization: RecoveryScenario) -> None:
     member = organization.story.choice(organization.model.dispensable)
     organization.tell(f"{member.name} leaves the organization.", "departure")
-    organization.change_policy(f"edit --remove {member.name}")
+    organization.change_policy(f"team remove {member.name}")
     organization.model.members.remove(member)
 
 
 def add_member(organization: RecoveryScenario) -> None:
     model, name = organization.model, f"newcomer{next(organization.numbers)}"
     role = min(ROLES, key=lambda role: sum(member.role == role for member in model.members))
-    organization.tell(f"{name} joins the organization in the role {role}.", "newcomer")
-    member = Member(name, role, laptop=name)
-    key = organization.join(member)
-    organization.change_policy(f"edit --add {name}={role} --key {name}/{key}")
+    organization.tell(f"{name} joins in the role {role}, and at once needs new keys.", "newcomer")
+    drafter, _ = root_quorum = organization.choose_root_quorum()
+    first, member = Member(name, role, laptop=f"{name}-old"), Member(name, role, laptop=name)
+    for joining, command in (first, f"team add {name} {role}"), (member, f"team reset {name}"):
+        invitation = organization.attempt(drafter, f"{command} --yes --json").json["invitation"]
+        key = organization.join(joining, invitation)
+        organization.change_policy(f"{command} --key {name}/{key}", root_quorum)
     model.members.append(member)
 
 
@@ -270,9 +272,9 @@ def collude(organization: RecoveryScenario) -> None:
         model.record_block(victim)
     check_blocks(organization)
 
-    options = [f"--remove {member.name}" for member in colluders]
+    options = [member.name for member in colluders]
     options += [f"--unblock {member.name}" for member in victims]
-    organization.change_policy(f"edit {' '.join(options)}", root_quorum)
+    organization.change_policy(f"team remove {' '.join(options)}", root_quorum)
     for victim in victims:
         victim.is_blocked = False
     for colluder in colluders:

@@ -223,13 +223,13 @@ class RecoveryScenario:
         return self.story.sample(self.model.available_root, ROOT_THRESHOLD)
 
     def change_policy(self, command: str, root_quorum: Sequence[Member] = ()) -> CommandResult:
-        """Have one root member draft a policy with ``policy COMMAND``, and a second one sign it by name.
+        """Have one root member draft a policy with a command, and a second one sign it by name.
 
         Returns:
             The result of the second member's command.
         """
         drafter, second = root_quorum or self.choose_root_quorum()
-        proposal = self.proposal_in(self.run(drafter, f"policy {command} --yes --json"))
+        proposal = self.proposal_in(self.run(drafter, f"{command} --yes --json"))
         replies = " ".join(re.findall(r"--key \S+", command))
         signed = self.run(second, f"policy sign {proposal} {replies} --yes")
         self.check_policy_adopted(second)
@@ -244,13 +244,17 @@ class RecoveryScenario:
         )
         return proposal
 
-    def edit_policy_file(self, who: Member | str, old: str, new: str) -> str:
+    def edit_policy_file(
+        self, who: Member | str, old: str, new: str, *, machine: Member | None = None
+    ) -> str:
         """Write a changed copy of the policy on a laptop, and return the file's name.
 
-        If ``old`` is empty, ``new`` is appended.
+        If ``old`` is empty, ``new`` is appended. ``machine`` is added as a machine signer.
         """
         text = self.run(who, "policy show --toml").out
         assert not old or text.count(old) == 1, text
+        if machine:
+            text = text.replace("\n[machines]\n", f'\n[machines]\n{machine.name} = ["{machine.role}"]\n')
         laptop = self.machines.directory(who.laptop if isinstance(who, Member) else who)
         (laptop / "policy.toml").write_text(text.replace(old, new) if old else f"{text}\n{new}")
         return "policy.toml"

@@ -141,11 +141,13 @@ class _Attack:
             organization.tell(
                 f"The witnesses become {list_names(chosen)}, with a threshold of {self._threshold}."
             )
-            options = f"--add server=witnesses --machine --key server/{organization.join(server)}"
+            options = f"--key server/{organization.join(server)}"
             drafter, _ = root_quorum = organization.choose_root_quorum()
             new = f"members = {[member.name for member in chosen]}\nthreshold = {self._threshold}"
-            policy_file = organization.edit_policy_file(drafter, '# members = ["alice"]\nthreshold = 1', new)
-            organization.change_policy(f"edit {policy_file} {options}", root_quorum)
+            policy_file = organization.edit_policy_file(
+                drafter, '# members = ["alice"]\nthreshold = 1', new, machine=server
+            )
+            organization.change_policy(f"policy edit {policy_file} {options}", root_quorum)
             model.witnesses = chosen
         confirm_all_stops(organization)
         organization.issue_trust_file(self._administrators[0], "new-trust.json")
@@ -176,7 +178,7 @@ class _Attack:
         )
         if stop is Stop.REMOVAL:
             removed = self._approvers[-1]
-            answer = organization.change_policy(f"edit --remove {removed.name}", signers)
+            answer = organization.change_policy(f"team remove {removed.name}", signers)
             self._model.members.remove(removed)
             organization.issue_trust_file(signers[-1], "new-trust.json")
         elif stop.follows_release:

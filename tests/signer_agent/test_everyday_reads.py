@@ -76,8 +76,8 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
     measure("policy keys", "alice", "policy show --keys")
     measure("reapprove", "alice", "request --reapprove --yes")
     confirmed = f"--key {name}/{fingerprint(key(name))}"
-    for change, whom, options in ("add", f"{name}=security", confirmed), ("remove", name, ""):
-        measure(change, "alice", f"policy edit --{change} {whom} {options} --yes")
+    for change, whom, options in ("add", f"{name} security", confirmed), ("remove", name, ""):
+        measure(change, "alice", f"team {change} {whom} {options} --yes")
         measure(f"sign {change}", "bob", f"policy sign {name_of(link.proposals[0])} {options} --yes")
         assert (name in org.state.policy.persons) == (change == "add")
     measure("renew", "alice", "policy edit --renew --yes")

@@ -22,10 +22,9 @@ def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     joined = team.join(OPERATOR, line, how)
     policy = team.run("alice", "policy show --toml").out
     policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
+    policy = policy.replace("[machines]\n", '[machines]\npipelines = ["jobs"]\n')
     (team.computer("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
-    team.run(
-        "alice", f"policy edit policy.toml --add pipelines=jobs --machine --key {joined.json['reply']} --yes"
-    )
+    team.run("alice", f"policy edit policy.toml --key {joined.json['reply']} --yes")
     team.sign_proposal("bob")
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write('\n[ci]\njob_key = "pipelines/signing.key"\n')

@@ -81,7 +81,7 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
 
     # The thieves have the laptops of Bob and Carol. They can block keys, even offline keys, but no more.
     for thief in "bob", "carol":
-        assert team.run(thief, "policy edit --remove alice --yes", exit_code=None).code == "key.offline"
+        assert team.run(thief, "team remove alice --yes", exit_code=None).code == "key.offline"
     alices_key = dict(before["keys"])["alice (offline)"]
     for selected in f"--key {alices_key}", "":
         for thief in "bob", "carol":

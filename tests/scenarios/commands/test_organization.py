@@ -30,11 +30,11 @@ def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: Proce
         team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code_and_cause
         == "key.unlisted"
     )
-    team.run("alice", f"policy edit --add dave=release --key {joined['reply']} --yes")
+    team.run("alice", f"team add dave release --key {joined['reply']} --yes")
     assert team.sign_proposal("bob", "--json").json["adopted"]
     team.release("1.1", approvers="bob dave")
 
-    team.run("alice", "policy edit --remove dave --yes")
+    team.run("alice", "team remove dave --yes")
     signed = team.sign_proposal("carol", "--json").json
     assert (signed["adopted"], signed["void"]) == (True, [])
     team.release("1.2", approvers="bob")

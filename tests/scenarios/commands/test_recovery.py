@@ -81,7 +81,7 @@ def test_administrators_recover_after_two_members_block_all_of_their_keys(team: 
     unblock = "--unblock alice --unblock bob --unblock carol"
     assert f"quorumseal policy edit {unblock}" in team.run("alice", "policy show").text
 
-    proposed = team.run("alice", f"policy edit --remove mallory --remove trudy {unblock} --yes")
+    proposed = team.run("alice", f"team remove mallory trudy {unblock} --yes")
     signed = team.run("bob", f"{proposed.text.rpartition('quorumseal ')[2]} --yes --json")
     assert (signed.json["adopted"], signed.json["void"]) == (True, [])
     assert "! The key that signed this proposal for alice is blocked" in signed.text
@@ -157,12 +157,12 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     team.create_organization().release("1.0")
     team.publish("widget@1.0")
     consumer = team.computer("consumer")
-    old_status, retired = (consumer / "status.json").read_bytes(), []
+    old_status, retired, replies = (consumer / "status.json").read_bytes(), [], ""
     for member in "bob", "carol":
         copy = team.computer("thief") / f"{member}.key"
         retired.append(Path(shutil.copy(team.computer(member) / ".quorumseal/signing.key", copy)))
-        team.run(member, "key rotate --no-passphrase --yes")
-    name = team.run("alice", "policy sign --yes --json").json["proposal"]
+        replies += f" --key {team.run(member, 'key rotate --no-passphrase --yes').reply}"
+    name = team.run("alice", f"policy sign{replies} --yes --json").json["proposal"]
     team.run("bob", f"policy sign {name} --yes")
     team.publish("--status")
     warned = team.verify("1.0")
@@ -206,7 +206,7 @@ def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -
     name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
     signed = team.run("bob", f"policy sign {name} --yes --json")
     assert (signed.json["adopted"], signed.json["stale"]) == (True, [stale])
-    assert "invalidates another proposal, which carol signed" in signed.text
+    assert "invalidates all others. · From carol: " in signed.text
 
 
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:

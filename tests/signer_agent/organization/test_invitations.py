@@ -93,7 +93,7 @@ def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: Proc
     assert new["key"] != old["key"]
     assert team.run("bob", f"join {line} {NEW_KEY} --yes --json").json["key"] == new["key"]
     team.release("1.0")
-    team.run("alice", f"policy edit --add bob --key {new['reply']} --yes")
+    team.run("alice", f"team reset bob --key {new['reply']} --yes")
     team.sign_proposal("carol")
     (team.computer("bob") / ".quorumseal/signing.key").unlink()
     team.release("1.1")

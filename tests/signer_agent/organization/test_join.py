@@ -137,10 +137,10 @@ def test_new_members_join_with_the_verification_code_and_are_listed_after_a_poli
         joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
         assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
     keys = team.run("ci", "join --json").json
-    assert team.run("ci", "policy edit --add ci --yes", exit_code=3).code == "proposal.not_allowed"
+    assert team.run("ci", "team add ci --yes", exit_code=3).code == "proposal.not_allowed"
     assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
 
-    adding = "policy edit --add ci=builders --machine --yes"
+    adding = "team add ci builders --machine --yes"
     assert team.run("alice", adding, exit_code=3).code_and_cause == "enrollment.unconfirmed fingerprint"
     proposed = team.run("alice", f"{adding} --key {keys['reply']}").text
     assert "It is waiting for bob or carol" in proposed
@@ -172,7 +172,7 @@ def test_an_existing_member_joins_a_new_log_and_keeps_the_pinned_root(team: Proc
 def test_a_new_signer_who_has_not_synced_since_being_added_can_join_a_new_log(team: ProcessOrg) -> None:
     invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     key = team.join("dave", invitation, "--new-key --no-passphrase --json").json["key"]
-    proposed = team.run("alice", f"policy edit --add dave=engineering --key dave/{key} --yes --json")
+    proposed = team.run("alice", f"team add dave engineering --key dave/{key} --yes --json")
     team.run("bob", f"policy sign {proposed.json['proposal']} --key dave/{key} --yes")
     team.run("bob", f"fetch --log {team.computer('next')}/log")
     team.stop()

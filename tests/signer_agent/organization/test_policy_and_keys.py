@@ -104,7 +104,7 @@ def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_
     made = []
     for option in ("", "", "--spare"):
         made.append(team.run("bob", f"key rotate {option} --no-passphrase --yes --json").json)
-        team.run("alice", "policy sign --yes")
+        team.run("alice", f"policy sign --key {made[-1]['reply']} --yes")
         assert team.sign_proposal("bob", "--json").json["adopted"]
     team.release("1.0", approvers="bob")
     _, laptop, spare = made

@@ -37,7 +37,8 @@ def propose(people: CliOrg, enrolled: Envelope = EVE) -> str:
     """Have alice's laptop propose to add an enrollment's keys, and return the command that signs that."""
     org, enrollment = people.org, open_enrollment(enrolled)
     config = policy_config_of(org.state.root, org.state.policy)
-    options = PolicyEditOptions(add={enrollment.name: names("security")})
+    config = replace(config, people={enrollment.name: names("security"), **config.people})
+    options = PolicyEditOptions(new_keys_for=names(enrollment.name))
     proposal = draft_change(config, options, [enrollment], context_of(org), at=now())
     signed = (sign_proposal(proposal, secret("alice"), org.state),)
     pending = PendingPolicyChanges(proposals=signed, enrollments=(EVE, enrolled), invited=())

@@ -154,8 +154,8 @@ def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_deliv
 def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -> None:
     team = PublisherDeployment(org, f"{TARGET}manual = true\n")
     org.release("1.0")
-    org.run("carol", "key rotate --no-passphrase --yes")
-    org.run("alice", "policy sign --yes")
+    rotated = org.run("carol", "key rotate --no-passphrase --yes")
+    org.run("alice", f"policy sign --key {rotated.reply} --yes")
     org.sign_proposal("bob")
     team.allow("1.0")
     stopped = org.run("bob", "publish widget@1.0 --yes", exit_code=3)

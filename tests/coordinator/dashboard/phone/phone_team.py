@@ -22,7 +22,7 @@ def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
     assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
     phone.tap("Create my passkey", "Now call")
     key = phone.tab.evaluate("document.querySelector('.code').innerText")
-    team.run("alice", f"policy edit --add pia=security --key pia/{key} --yes")
+    team.run("alice", f"team add pia security --key pia/{key} --yes")
     team.sign_proposal("bob")
 
 

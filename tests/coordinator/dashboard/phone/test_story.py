@@ -37,7 +37,7 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
     key = phone.tab.evaluate("document.querySelector('.code').innerText")
     phone.tab.evaluate("localStorage.clear()")
     assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
-    added = team.run("alice", f"policy edit --add pia=security --key pia/{key} --yes")
+    added = team.run("alice", f"team add pia security --key pia/{key} --yes")
     assert f"passkey for pia, registered at {page}." in added.text
     team.sign_proposal("bob")
 

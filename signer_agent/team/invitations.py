@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Invites a person for ``team add`` or ``team reset``, and waits until they have enrolled their keys.
+
+The administrator's agent generates the invitation's secret, and takes every other part of the line from its
+own settings and its own log. The coordinator receives only a public key, so it cannot change the line.
+
+Nothing is saved on this computer. A repeated command continues from what the coordinator reports, which is
+safe because every administrator confirms the enrolled keys with their owner before signing.
+"""
+
+import time
+from argparse import ArgumentParser
+from typing import Final
+
+from quorumseal.kernel.signers import Key
+from quorumseal.policy.policy_edits import is_by_invitation
+from quorumseal.record.severity import Severity
+from quorumseal.rpc.transport import PendingPolicyChanges
+from quorumseal.rules.proposals import Enrollment
+from quorumseal.terminal.screen import Screen, print_json
+from signer_agent.agent import Agent
+from signer_agent.organization import proposals
+from signer_agent.organization.introductions import build_invitation, write_invitation
+from signer_agent.organization.screens import open_screen
+from signer_agent.team.arguments import TeamOptions
+
+MAX_WAIT_SECONDS: Final = 3600
+_POLL_SECONDS: Final = 1
+
+
+class InvitationOptions(TeamOptions):
+    """The options of the commands that invite a person."""
+
+    name: str
+    new_invitation: bool
+
+
+def add_invitation_option(parser: ArgumentParser) -> None:
+    parser.add_argument("--new-invitation", action="store_true", help="replace an invitation that was lost")
+
+
+def find_enrollments(agent: Agent, pending: PendingPolicyChanges, name: str) -> list[Enrollment]:
+    """Return the enrollments of signing keys that someone has made with an invitation for this name."""
+    named = (found for found in proposals.open_enrollments(pending, agent.state) if found.name == name)
+    return [found for found in named if found.key and is_by_invitation(found, agent.state)]
+
+
+def await_enrollments(agent: Agent, options: InvitationOptions, command: str) -> list[Enrollment]:
+    """Return the person's enrollments, after inviting the person and waiting for them if necessary.
+
+    If the person has not joined by the end of the wait, this reports that, and returns an empty list. Without
+    a terminal there is no wait, because no one could enter the person's reply.
+
+    Args:
+        command: The arguments with which the user can continue later.
+    """
+    name, screen, pending = options.name, open_screen(as_json=options.json), agent.transport.get_pending()
+    if not options.new_invitation and (enrollments := find_enrollments(agent, pending, name)):
+        return enrollments
+    line = voucher = None
+    if options.new_invitation or name not in pending.invited:
+        line, voucher = _invite(agent, screen, name)
+    else:
+        screen.say(Severity.WAITING, f"{name} has an invitation, but has not joined yet.")
+        screen.command("If it was lost, create a new one:", agent.home.command(f"{command} --new-invitation"))
+    proposals.draw_competing(agent, screen, proposals.find_competing(agent, pending))
+    if options.is_interactive:
+        label = f"Waiting for {name} to join. You can press Ctrl+C, and continue later with:"
+        screen.command(label, agent.home.command(command))
+        if enrollments := _poll(agent, name, voucher):
+            screen.line()
+            return enrollments
+    screen.command(f"When {name} has joined, run:", agent.home.command(command))
+    if options.json:
+        print_json({"done": False, "awaited": [name], "invitation": line})
+    return []
+
+
+def _poll(agent: Agent, name: str, voucher: Key | None) -> list[Enrollment]:
+    """Wait for an enrollment with the invitation whose key is ``voucher``, or with any if that is None."""
+    for _ in range(MAX_WAIT_SECONDS // _POLL_SECONDS):
+        time.sleep(_POLL_SECONDS)
+        pending = agent.transport.get_pending()
+        found = [
+            entry for entry in find_enrollments(agent, pending, name) if voucher in (None, entry.voucher)
+        ]
+        if found or name not in pending.invited:
+            return found
+    return []
+
+
+def _invite(agent: Agent, screen: Screen, name: str) -> tuple[str, Key]:
+    """Register and display a new invitation, and return its line and its public key."""
+    state, invitation = agent.sync(), build_invitation(agent, name)
+    agent.transport.create_invitation(name, invitation.key.public)
+    line = write_invitation(invitation, state, agent.settings.name)
+    screen.say(
+        Severity.WAITING, f"Send {name} this invitation yourself, in a private message. It works once."
+    )
+    screen.command("", line)
+    screen.command(f"{name} pastes it at the prompt of:", "quorumseal join -")
+    return line, Key.of(invitation.key.public)

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal team reset``, which invites a signer again and proposes to replace their keys."""
+
+from argparse import ArgumentParser
+from math import inf
+
+from quorumseal.cli.options import read_name
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.policy.team_changes import check_can_reset
+from signer_agent.organization.edit_command import propose
+from signer_agent.startup import open_agent
+from signer_agent.team import arguments
+from signer_agent.team.invitations import (
+    InvitationOptions,
+    add_invitation_option,
+    await_enrollments,
+    find_enrollments,
+)
+
+ABOUT = """\
+Give a signer new keys, after a forgotten passphrase or for a new computer.
+This invites the signer, waits until they have joined again, and proposes the
+new keys. The other administrators then sign with "quorumseal policy sign".
+
+The old keys are removed, but their earlier approvals stay valid. If someone
+else may have the old keys, use "quorumseal key block" instead.
+
+You can interrupt this command and run it again. With --yes, or without a
+terminal, it does not wait, and exits with code 5 until the signer has joined."""
+
+
+class Options(InvitationOptions):
+    """The options of ``quorumseal team reset``."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME", type=read_name, help="the signer who needs new keys")
+    add_invitation_option(parser)
+    arguments.add_team_options(parser)
+
+
+def run(options: Options) -> int:
+    name = options.name
+    with open_agent(options, waits_seconds=inf if options.is_interactive else 0) as agent:
+        arguments.read_config_to_change(agent)
+        pending = (
+            [] if options.new_invitation else find_enrollments(agent, agent.transport.get_pending(), name)
+        )
+        if not pending or any(
+            enrollment.agent_key for enrollment in pending
+        ):  # A passkey replaces no other key.
+            check_can_reset(agent.state.root, agent.state.policy, name)
+            if name == agent.settings.name:
+                reason, command = "You cannot reset your own keys", f"quorumseal team reset {name}"
+                next_step = "Ask another administrator to run:"
+                raise UserFacingError("proposal.not_allowed", reason, next_step, command=command)
+        enrollments = await_enrollments(agent, options, f"team reset {name}")
+        if not enrollments:
+            return ExitCode.WAITING
+        edit_options = replace(options.to_edit_options(), new_keys_for=frozenset({name}))
+        config = arguments.read_config_to_change(agent)
+        return propose(agent, config, edit_options, enrollments, as_json=options.json)
