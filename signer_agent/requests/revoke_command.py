@@ -49,7 +49,7 @@ from signer_agent.review.review import Review, private_directory, review_ceremon
 from signer_agent.signing.statements import check_draft, now
 
 ABOUT: Final = """\
-Request the permanent revocation of a release. A revocation applies to the
+Request the revocation of a release. A revocation applies to the
 version, and also to its files if they appear in any other version. By default,
 it excludes files that are already part of other valid releases. If a colleague
 has already requested it, this command approves that request.

@@ -254,7 +254,7 @@ def _heading(context: CommandContext, request: Request) -> str:
     return {
         Action.RELEASE: f"New release request: {release}",
         Action.HOLD: f"New hold request: suspend {release} for {duration}",
-        Action.REVOKE: f"New revocation request: permanently revoke {release}",
+        Action.REVOKE: f"New revocation request: revoke {release}, with no end date",
     }[request.action]
 
 
