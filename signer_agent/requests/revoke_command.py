@@ -49,10 +49,10 @@ from signer_agent.review.review import Review, private_directory, review_ceremon
 from signer_agent.signing.statements import check_draft, now
 
 ABOUT: Final = """\
-Request the revocation of a release. A revocation applies to the
-version, and also to its files if they appear in any other version. By default,
-it excludes files that are already part of other valid releases. If a colleague
-has already requested it, this command approves that request.
+Request the revocation of a release. A revocation applies to the version, and
+also to its files if they appear in any other version. By default, it excludes
+files that are already part of other valid releases. If a colleague has already
+requested it, this command approves that request.
 
   quorumseal revoke widget@1.0 --reason 'It deletes the cache.'"""
 

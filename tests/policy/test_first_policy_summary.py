@@ -6,7 +6,6 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from tests.policy.mutants import mutated
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
@@ -33,6 +32,7 @@ from signer_agent.organization.screens import draw_first_policy
 from tests.harness.documents import START, names
 from tests.harness.keys import key
 from tests.policy.harness import enrollment, with_policy
+from tests.policy.mutants import mutated
 from tests.terminal.harness import render
 
 THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}

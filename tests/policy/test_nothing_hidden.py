@@ -4,7 +4,6 @@
 from contextlib import suppress
 
 import pytest
-from tests.policy.mutants import mutated
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.policy import ReleaseKey
@@ -23,6 +22,7 @@ from tests.policy.harness import (
     first_proposal,
     org_from_file,
 )
+from tests.policy.mutants import mutated
 
 pytestmark = [pytest.mark.slow, pytest.mark.exploration]
 
