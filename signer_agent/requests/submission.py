@@ -235,7 +235,8 @@ def draw_request(context: CommandContext, params: RequestParams, review: Review,
     screen.say(Severity.WAITING, heading)
     origin = [("Files from", params.origin)] if params.origin else []
     terms = () if request.action is Action.BREAK_GLASS else _terms(context, params, request)
-    screen.facts(facts := [*origin, *_facts(request), *terms])
+    facts = [(label.ljust(len("Reason")), text) for label, text in (*origin, *_facts(request), *terms)]
+    screen.facts(facts)
     if params.reason is not None:
         screen.quote(params.reason, label="Reason".ljust(max(len(label) for label, _ in facts)) + GAP)
     draw_own_findings(screen, review.findings)

@@ -6,7 +6,7 @@ A test supplies what the page says in prose: who runs each command, and what hap
     guide = Guide("how-to/revoke.md", team.create_organization())
     team.release("1.0")
     guide.run("alice", "quorumseal revoke")  # The first unused command of the page that starts with this.
-    guide.run("bob", "quorumseal approve")
+    guide.run("bob", "quorumseal revoke")
     guide.run("consumer", "quorumseal verify", exit_code=3)
     guide.check_all_ran()
 

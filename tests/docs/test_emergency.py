@@ -8,6 +8,7 @@ import pytest
 from tests.docs.guide import Guide
 from tests.harness.fake_clock import skip_time
 from tests.harness.process_org import ProcessOrg
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -27,9 +28,9 @@ def test_a_release_is_requested_put_on_hold_and_revoked_as_the_guides_show(team:
     guide = Guide("how-to/revoke.md", team)
     team.publish("widget@1.0")
     guide.run("alice", "quorumseal hold")
-    team.run("bob", "approve widget@1.0 --yes")
+    team.run("bob", "hold widget@1.0 --reason Agreed. --yes")
     guide.run("alice", "quorumseal revoke")
-    guide.run("bob", "quorumseal approve")
+    guide.run("bob", "quorumseal revoke")
     guide.run("alice", "quorumseal fetch")
     team.copy_to("consumer", team.computer("alice") / "status.json")
     guide.run("consumer", "quorumseal verify", exit_code=4)
@@ -39,23 +40,28 @@ def test_a_release_is_requested_put_on_hold_and_revoked_as_the_guides_show(team:
 
 def test_a_break_glass_release_is_shipped_and_ratified_as_the_guide_shows(team: ProcessOrg) -> None:
     guide = Guide("how-to/break-glass.md", team.create_organization())
-    team.build("1.0.1")
+    team.add_publisher()
+    uploads = team.computer("index") / "uploads"
+    with (team.computer("publisher") / ".quorumseal/agent.toml").open("a") as settings:
+        settings.write(f'[publish.widget-pypi]\ncommand = ["sh", "-c", "echo uploaded >> {uploads}"]\n')
+    team.run("alice", f"request widget@1.0.1 {team.build('1.0.1')} --no-approve --yes")
     guide.run("alice", "quorumseal break-glass")
     guide.run("bob", "quorumseal approve")
     assert "1 request is waiting for your review" in team.run("carol", "list").text
     skip_time(team, timedelta(minutes=11))
     guide.run("alice", "quorumseal wait", exit_code=6)
-    guide.run("alice", "quorumseal fetch")
+    team.spawn("publisher", "agent run")
+    eventually(lambda: "reported its delivery" in team.run("alice", "show widget@1.0.1").text)
+    team.run("alice", "fetch widget@1.0.1")
     team.publish("widget@1.0.1")
-    guide.run("consumer", "quorumseal verify")
     assert "ratified (fully approved) bundle" in team.verify("1.0.1").text
+    team.run("consumer", "verify widget-1.0.1.tar.gz --trust trust.json --version 1.0.1 --allow-break-glass")
     guide.run("alice", "quorumseal report")
-    guide.run("alice", "quorumseal request")
-    team.run("bob", "approve widget@1.0.1 --yes")
     guide.run("carol", "quorumseal approve")
-    guide.run("alice", "quorumseal fetch")
+    team.run("alice", "fetch widget@1.0.1")
     team.publish("widget@1.0.1")
     assert team.verify("1.0.1").exit == 0
+    assert uploads.read_text() == "uploaded\n"
     guide.check_all_ran()
 
 

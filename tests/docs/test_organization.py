@@ -126,7 +126,7 @@ def test_a_product_is_added_and_the_policy_is_changed(team: ProcessOrg) -> None:
 def test_no_one_is_asked_to_publish_a_status_file_that_has_a_url(team: ProcessOrg) -> None:
     team.create_organization(options="--url https://releases.acme.example").release("1.0")
     team.run("alice", "revoke widget@1.0 --reason Broken --yes")
-    revoked = team.run("bob", "approve widget@1.0 --yes")
+    revoked = team.run("bob", "revoke widget@1.0 --reason Broken --yes")
     team.run("alice", "policy edit --renew-root --yes")
     for result in revoked, team.sign_proposal("bob"):
         assert "status file at: https://releases.acme.example/bundles/status.json" in result.text
