@@ -40,6 +40,7 @@ from quorumseal.record.release_record import digests_to_read
 from quorumseal.record.request_summary import record_requests
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.replay.escalation import escalates
 from quorumseal.replay.log_state import LogState, get_ceremony_state
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import load_policy
@@ -48,7 +49,7 @@ from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import DecisionNotes, decision_notes
+from quorumseal.statements.notes import DecisionNotes, RequestNotes, decision_notes
 
 NO_REQUEST: Final = "phone.no_request"
 """The error code for both an unauthorized and an unknown request, so that callers cannot tell them apart."""
@@ -84,7 +85,8 @@ class LinkToken(JsonObject):
 def read_request(context: ServiceContext, page: str, request: str, name: str, body: bytes) -> Answer:
     """Return a request's signed documents and its status. The approval page can verify only the documents.
 
-    Links remain in mailboxes, so after a request ends, its link reveals only the reasons for rejections.
+    Links remain in mailboxes, so after a request ends, its link reveals only the reasons for rejections,
+    and for an emergency that is still open.
     A link stops working when its passkey leaves the policy, which locks out former members and thieves. A
     block alone would not do that, because it ends when the key is revoked.
 
@@ -108,9 +110,15 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony.request.policy).signed
         status = "open" if record.is_open else _final_status_of(ceremony, context, state, history)
-    attachments = context.attachments(
-        digests_to_read([ceremony]) if record.is_open else _objections(ceremony)
-    )
+    linked = (other for other in state.open_ceremonies.values() if escalates(other.request, ceremony.request))
+    emergency = next(linked, None)
+    digests = {*(digests_to_read([ceremony]) if record.is_open else _objections(ceremony))}
+    if emergency and isinstance(emergency.notes, RequestNotes) and emergency.notes.reason:
+        digests.add(emergency.notes.reason)
+    attachments = context.attachments(digests)
+    # The page itself explains how a decision affects the other half of an escalation.
+    pair = ((ceremony.request.notes or {}).get("escalates"), emergency and emergency.request.digest)
+    others = (other for digest, other in state.open_ceremonies.items() if digest not in pair)
     decisions = (
         read_body(logged.entry, Envelope).to_json()
         for logged, decision in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False)
@@ -121,13 +129,14 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         "policy": encode_base64(signed.policy.payload),
         "request": read_body(ceremony.chain[0].entry, Envelope).to_json(),
         "decisions": [*decisions],
+        "emergency": read_body(emergency.chain[0].entry, Envelope).to_json() if emergency else None,
         "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
         "state": status,
         "until": format_timestamp(record.veto_deadline or record.deadline),
         "ratifies": record.ratifies,
         "missing": record.missing,
         "pending_approvers": [*record.pending_approvers],
-        "has_twin": any(_is_twin(other, ceremony, name) for other in state.open_ceremonies.values()),
+        "has_twin": any(_is_twin(other, ceremony, name) for other in others),
     }
 
 

@@ -283,8 +283,8 @@ class ChannelDispatcher:
             is_reminder = all(_marks(notification, name)[0] in sent for name in names)
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, name)[1] for name in names)
-            page = notification.phone_pages.get(names[0]) if self._channel.is_personal else None
-            to_decide = passkey_link(self._context, page, notification.about, names[0]) if page else None
+            link = notification.phone_links.get(names[0]) if self._channel.is_personal else None
+            to_decide = passkey_link(self._context, *link, names[0]) if link else None
             yield Message(
                 id=sha256(organization.encode() + marks).hexdigest(),
                 organization=organization,

@@ -95,7 +95,7 @@ class ReleaseEvents:
         elif verdict.state is ReleaseState.APPROVED:
             yield from self._draw_approved()
         for request in record.requests:
-            yield from RequestEvents(record, request, self._ceremonies[request.digest], self._state).draw()
+            yield from RequestEvents(record, request, self._ceremonies, self._state).draw()
         yield from self._draw_reports_due()
         yield from self._draw_deliveries()
 

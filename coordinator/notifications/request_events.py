@@ -4,10 +4,13 @@
 Notifications describe who has approved a request, and which kinds of warnings the approvers saw. A signer
 controls a finding's description, its quotes, and even its code. Text from a signer could disclose an unfixed
 vulnerability or contain a phishing message, so notifications use only the fixed descriptions in this module.
+
+People see an emergency and the regular request that it escalates as one release, so nobody gets two
+notifications about the same event.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -21,13 +24,20 @@ from quorumseal.channels.notification import (
 )
 from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
-from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.log_state import LogState
-from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page
+from quorumseal.rules.delivery import predict_emergency
+from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page, who_could_veto
 from quorumseal.statements.notes import Reminder
 from quorumseal.statements.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import count_text, names_text
-from quorumseal.terminal.summary_line import Viewer, commands_after_expiry, missing_text, request_line
+from quorumseal.terminal.summary_line import (
+    Viewer,
+    commands_after_expiry,
+    missing_text,
+    request_line,
+    selector_text,
+)
 from quorumseal.terminal.times import time_text
 
 _REQUESTER_INVITATION_DELAY: Final = timedelta(minutes=1)
@@ -45,8 +55,15 @@ class RequestEvents:
     """Derives the notifications for one of the requests in a release record."""
 
     def __init__(
-        self, record: ReleaseRecord, request: RequestRecord, ceremony: CeremonyState, state: LogState
+        self,
+        record: ReleaseRecord,
+        request: RequestRecord,
+        ceremonies: Mapping[str, CeremonyState],
+        state: LogState,
     ) -> None:
+        self._ceremonies, ceremony = ceremonies, ceremonies[request.digest]
+        self._regular = record.request(request.escalates) if request.escalates else None
+        self._emergencies = [other for other in record.requests if other.escalates == request.digest]
         self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
         self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
         # A break-glass release also expires on a weekend, so its ratification cannot wait for working hours.
@@ -72,7 +89,9 @@ class RequestEvents:
             elif request.pending_approvers:
                 yield self._unanswered_notice()
         elif self._ceremony.ended_at is not None and not (self._ceremony.is_committed or self._continues()):
-            yield self._ended_notice(self._ceremony.ended_at)
+            is_announced_with_regular = self._regular and _have_failed_together(request, self._regular)
+            if not is_announced_with_regular:
+                yield self._ended_notice(self._ceremony.ended_at)
 
     def _continues(self) -> bool:
         """Return whether an interrupted request was or can be resumed, which ``policy_events`` reports."""
@@ -84,12 +103,22 @@ class RequestEvents:
         )
 
     def _is_worth_sending(self, invitation: Notification) -> bool:
-        """Return False for the first invitation to renew a release approval, which a summary replaces."""
-        is_first = invitation.round.startswith(str(self._asked_at))
+        """Return False for a first invitation to approve a release if another notification replaces it.
+
+        That is either the summary of approvals to renew, or the alert about the request's open emergency.
+        """
+        if not invitation.round.startswith(str(self._asked_at)) or self._request.action is not Action.RELEASE:
+            return True
         steps = (step for step in self._record.next_steps if step.request == self._request.digest)
-        renewers = (set(step.signers) for step in steps if step.action is PendingAction.RENEW)
-        can_renew = any(invitation.to <= signers for signers in renewers)
-        return not (is_first and can_renew and self._request.action is Action.RELEASE)
+        informed = {name for step in steps if step.action is PendingAction.RENEW for name in step.signers}
+        for emergency in (
+            other for other in self._emergencies if other.is_open and not self._request.ratifies
+        ):
+            ceremony = self._ceremonies[emergency.digest]
+            informed |= approvers_to_notify(ceremony, self._state)
+            if emergency.veto_deadline:
+                informed |= {*who_could_veto(ceremony.ceremony, self._state.blocked)}
+        return not invitation.to <= informed
 
     def _invite(self, name: str) -> Notification:
         request, now = self._request, self._record.as_of
@@ -102,12 +131,15 @@ class RequestEvents:
         role = f" for the {names_text(roles, 'or')} role" if roles else ""
         due = time_text(request.deadline)
         intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
-        if request.action is Action.RELEASE and (until := self._record.verdict.ratify_by):
+        if request.action is Action.BREAK_GLASS:
+            intro = f"{self._requester()} asks you to approve or reject this emergency release{role} now."
+        elif request.action is Action.RELEASE and (until := self._record.verdict.ratify_by):
             intro += f" The emergency approval is valid only until {time_text(until)}."
         return Notification(
             kind="decide",
-            about=request.digest,
-            round=f"{newest_of(self._asked_at, times, at=now)} {request.deadline}",
+            # Whoever was invited before the emergency was approved must now be asked to ratify it.
+            about=f"{request.digest} {request.kind}" if request.ratifies else request.digest,
+            round=f"{newest_of(self._asked_at, times, at=now)} {request.deadline}{self._link_round}",
             at=max(now, self._asked_at + _REQUESTER_INVITATION_DELAY) if name == request.requester else now,
             to=frozenset({name}),
             subject=_INVITATION_SUBJECTS[request.kind].format(self._name) + count_warnings(request),
@@ -115,20 +147,30 @@ class RequestEvents:
                 "\n".join([intro, *describe_approvals(request)]),
                 f"The request {missing_text(request, Viewer())}.",
             ),
-            command=self._command("review"),
-            phone_pages=self._phone_pages([name]),
+            command=self._command("approve" if request.kind in ("break-glass", "ratification") else "review"),
+            phone_links=self._phone_links([name]),
         )
 
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
         steps = (step for step in self._record.next_steps if step.request == self._request.digest)
         able = frozenset(name for step in steps if step.action is PendingAction.VETO for name in step.signers)
         until = time_text(end).rpartition(", ")[2]
-        outcome = "If no one vetoes it, its bundle will be ready after that time, once a witness cosigns."
+        outcome = " ".join(self._predict_outcome())
         advice = "If you agree, do nothing. Otherwise, review the request and reject it."
         yield self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
         yield self._break_glass_alert(
             everybody(self._state) - able, "veto", f"can be vetoed until {until}", outcome
         )
+
+    def _predict_outcome(self) -> Iterator[str]:
+        """Yield sentences about what follows the veto window, according to the rules for deliveries."""
+        obstacles = predict_emergency(self._ceremony.request, self._state)
+        if published := [target.name for target, obstacle in obstacles.items() if obstacle is None]:
+            yield f"If no one vetoes it, it will be published to {names_text(published)} after that time."
+        else:
+            yield "If no one vetoes it, its bundle will be ready after that time, once a witness cosigns."
+        if others := [target.name for target, obstacle in obstacles.items() if obstacle is not None]:
+            yield f"It will not be published to {names_text(others, 'or')} without further action."
 
     def _break_glass_alert(self, to: frozenset[str], kind: str, predicate: str, *advice: str) -> Notification:
         request, until = self._request, self._ceremony.ceremony.until
@@ -137,12 +179,13 @@ class RequestEvents:
         return Notification(
             kind=kind,
             about=request.digest,
+            round=self._link_round,
             at=self._record.as_of,
             to=to,
             subject=f"Break-glass: {self._name} {predicate}",
             paragraphs=("\n".join([intro, *describe_approvals(request)]), *advice, *expiry),
             command=self._command("review"),
-            phone_pages=self._phone_pages(to),
+            phone_links=self._phone_links(to),
         )
 
     def _unanswered_notice(self) -> Notification:
@@ -161,6 +204,11 @@ class RequestEvents:
     def _ended_notice(self, at: datetime) -> Notification:
         request = self._request
         _, line = request_line(self._record, request, Viewer())
+        is_emergency = request.action is Action.BREAK_GLASS
+        if any(_have_failed_together(emergency, request) for emergency in self._emergencies):
+            is_emergency, line = True, f"{line} Its emergency release will not take place."
+        elif self._is_overtaken():
+            line = f"Break-glass is no longer needed for {self._name} because it has all regular approvals."
         is_main = request.digest == self._record.main_request
         reader = Viewer(name=request.requester if request.action is Action.RELEASE else None)
         advice = dict(commands_after_expiry(self._record, reader) if is_main else ())
@@ -168,27 +216,52 @@ class RequestEvents:
             kind="ended",
             about=request.digest,
             at=at,
-            to=everybody(self._state)
-            if request.action is Action.BREAK_GLASS
-            else frozenset({request.requester}),
-            subject=line.removesuffix(".").partition(" because ")[0],
+            to=everybody(self._state) if is_emergency else frozenset({request.requester}),
+            subject=line.removesuffix(".").partition(". ")[0].partition(" because ")[0],
             paragraphs=(f"{line} It was requested by {self._requester()}.", *advice),
             command=next(iter(advice.values()), f"quorumseal show {self._ceremony.release}"),
         )
 
-    def _phone_pages(self, names: Iterable[str]) -> dict[str, str]:
+    def _is_overtaken(self) -> bool:
+        """Return whether this is an emergency that ended because its regular request was approved first."""
+        is_approved = self._regular is not None and self._regular.end_reason is EndReason.COMMITTED
+        return is_approved and self._request.end_reason is EndReason.SUPERSEDED
+
+    def _phone_links(self, names: Iterable[str]) -> dict[str, tuple[str, str]]:
+        """Return the approval page and the request for each recipient who has a passkey.
+
+        A phone cannot approve an emergency, and a veto of the regular request ends both. Whoever has that
+        veto therefore gets a link to the regular request.
+        """
+        vetoers, regular = set[str](), self._regular
+        if regular and regular.is_open and (rule := self._ceremonies[regular.digest].ceremony.rule):
+            vetoers = {signer.name for signer in self._state.policy.signers if signer.roles & rule.veto}
         return {
-            name: page for name in names if (page := find_passkey_page(name, self._ceremony, self._state))
+            name: (page, regular.digest if regular and name in vetoers else self._request.digest)
+            for name in names
+            if (page := find_passkey_page(name, self._ceremony, self._state))
         }
+
+    @property
+    def _link_round(self) -> str:
+        """A text that repeats an emergency's alert if the regular request that phones link to has ended."""
+        return " alone" if self._regular and not self._regular.is_open else ""
 
     def _requester(self) -> str:
         request = self._request
         return request.requester + (f" (through {request.machine_signer})" if request.machine_signer else "")
 
     def _command(self, verb: str) -> str:
-        is_ambiguous = sum(request.is_open for request in self._record.requests) > 1
-        which = f" --request {self._request.digest[7:19]}" if is_ambiguous else ""
-        return f"quorumseal {verb} {self._ceremony.release}{which}"
+        return f"quorumseal {verb} {self._ceremony.release}{selector_text(self._record, self._request)}"
+
+
+def _have_failed_together(emergency: RequestRecord, regular: RequestRecord) -> bool:
+    """Return whether one event, such as a veto, ended both an emergency and its regular request."""
+    has_failed = (
+        request.end_reason is not EndReason.COMMITTED and not request.is_interrupted
+        for request in (emergency, regular)
+    )
+    return emergency.ended_at == regular.ended_at and all(has_failed)
 
 
 _CODES: Final = {

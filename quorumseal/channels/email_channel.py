@@ -12,6 +12,7 @@ from email.message import EmailMessage
 from email.policy import SMTP
 from email.utils import format_datetime
 from enum import StrEnum
+from hashlib import sha256
 from typing import Final
 
 from quorumseal.channels.notification import Message, SendError
@@ -110,6 +111,9 @@ def _write_email(message: Message, sender: str, mailbox: str, at: datetime) -> E
     mail["Subject"] = message.subject  # There is no prefix, because a lock screen shows about 60 characters.
     mail["Date"] = format_datetime(at)
     mail["Message-ID"] = f"<{message.id}@{domain}>"
+    if message.release:  # Mail programs show the messages about one release as one thread.
+        thread = sha256(f"{message.organization} {message.release}".encode()).hexdigest()
+        mail["References"] = f"<{thread}@{domain}>"
     mail["List-Id"] = f"<quorumseal.{domain}>"
     mail["Auto-Submitted"] = "auto-generated"
     mail["Quorumseal-Kind"] = message.notification.kind

@@ -44,8 +44,11 @@ class Notification(Frozen, kw_only=True):
     """The body text. A Slack message contains only the first paragraph."""
     command: str = ""
     """A suggested command, for the recipients who have an agent."""
-    phone_pages: Mapping[str, str] = field(default_factory=dict)
-    """Approval pages by recipient. A link to one gives access to findings, so shared channels get none."""
+    phone_links: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    """The approval page and the request to open on it, by recipient.
+
+    A link gives access to findings, so shared channels get none.
+    """
 
 
 class Message(Frozen):

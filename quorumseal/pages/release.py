@@ -47,7 +47,9 @@ class ReleaseView:
         self.record, self.main, self.badge = record, record.request(record.main_request), badge_of(record)
         self.name = f"{record.product}@{record.version}"
         shown_requests = (request for request in record.requests if request.is_open or request is self.main)
-        self.requests = sorted(shown_requests, key=lambda request: not request.is_open)
+        self.requests = sorted(
+            shown_requests, key=lambda request: (not request.is_open, not request.escalates)
+        )
         shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
         self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.severity.rank)
         self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
@@ -90,8 +92,12 @@ class ReleaseView:
             yield from (Banner(Severity.WARNING, exception) for exception in exceptions_of(request))
 
     def advice(self) -> Iterator[SuggestedCommand]:
-        """Yield the commands that people should run next, most urgent first."""
-        for step in reversed(self.record.next_steps):
+        """Yield the commands that people should run next, most urgent first.
+
+        While an emergency is open, its steps replace those of the regular request that it escalates.
+        """
+        hidden = {request.escalates for request in self.record.open_requests if request.escalates}
+        for step in (step for step in reversed(self.record.next_steps) if step.request not in hidden):
             if step.action is PendingAction.WITNESS:
                 label, command = "to cosign the log as a witness:", f"quorumseal wait {self.name}"
                 yield SuggestedCommand(who=step.signers, label=label, command=command, decides=None)
@@ -99,7 +105,9 @@ class ReleaseView:
             viewer = Viewer(name=step.signers[0]) if step.signers else None
             commands = next_commands(self._with_only(step.action, step.request), viewer) if viewer else []
             for label, command in commands[-1:]:
-                decides = step.request if step.action in (PendingAction.DECIDE, PendingAction.VETO) else None
+                is_emergency = step.request and self.record.request(step.request).kind == "break-glass"
+                by_phone = PendingAction.VETO if is_emergency else PendingAction.DECIDE
+                decides = step.request if step.action is by_phone else None
                 yield SuggestedCommand(
                     who=step.signers, label=label[0].lower() + label[1:], command=command, decides=decides
                 )

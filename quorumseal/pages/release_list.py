@@ -96,6 +96,15 @@ def badge_of(record: ReleaseRecord) -> Badge:
     return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
 
 
+def _badge_of_open_request(request: RequestRecord, record: ReleaseRecord) -> Badge:
+    if not request.action.releases:
+        return Badge("stop", request.kind.capitalize())
+    if request.action is Action.BREAK_GLASS:
+        return _BREAK_GLASS
+    is_waiting = record.verdict.state is ReleaseState.WAITING
+    return _BADGES[ReleaseState.WAITING] if is_waiting else badge_of(record)
+
+
 def is_routine(finding: Finding) -> bool:
     """Return whether this is the standard disclaimer that Quorumseal does not assess the code's safety."""
     return (finding.code, finding.severity) == ("not-judged", Severity.UNKNOWN)
@@ -114,12 +123,11 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
     first = next(released, None)
     found = [shared.finding for shared in request.findings]
     warnings = sum(finding.is_warning for finding in found)
-    stops = about is not None and not request.action.releases
     return ReleaseRow(
         product=record.product,
         version=record.version,
         first_request=record.requests[0].digest,
-        badge=Badge("stop", request.kind.capitalize()) if stops else badge_of(record),
+        badge=_badge_of_open_request(about, record) if about else badge_of(record),
         delivery=delivery_summary(record),
         worst=min(
             found, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
@@ -141,11 +149,22 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
 
 
 def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
-    """Return a row for each open request or, if there is none, for the most urgent pending action."""
+    """Return a row for each open request or, if there is none, for the most urgent pending action.
+
+    An emergency and the regular request that it escalates share one row.
+    """
     rows = []
-    for request in (request for request in record.requests if request.is_open):
-        task = "the end of the veto window" if request.veto_deadline else ""
-        row, due = row_of(record, request), request.veto_deadline or request.deadline
+    for request in record.open_requests:
+        task = (
+            "the end of the veto window"
+            if request.veto_deadline
+            else "to ratify it"
+            if request.ratifies
+            else ""
+        )
+        # An emergency needs its approvals now, however long its request stays open.
+        deadline = record.as_of if request.action is Action.BREAK_GLASS else request.deadline
+        row, due = row_of(record, request), request.veto_deadline or deadline
         rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=due))
     if rows or not record.next_steps:
         return rows

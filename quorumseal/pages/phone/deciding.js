@@ -16,11 +16,13 @@ const STATES = {
 
 /** Agents sign the disclaimer as a finding. The page states it once, in its own words. */
 const isDisclaimer = ({severity, message, details}) => severity == 'unknown' && `${message}.` == DISCLAIMER && !details.length
+const summarize = text => shorten((text ?? '').replace(/\s+/g, ' '), MAX_SUMMARY_CHARS)
 const releaseOf = ({request}) => `${request.product} ${request.version}`
 const subjectOf = task => ({'revoke': 'the revocation of ', 'hold': 'the hold on ', 'break-glass': 'the break-glass release of '}[task.request.action] ?? '') + releaseOf(task)
 const ownDecision = ({decisions, reader}, kind) => decisions.some(decision => decision.name == reader.name && decision.kind == kind)
 const hasVeto = ({reader, rule}) => reader.roles.some(role => rule.veto.includes(role))
-const rejectLabel = task => hasVeto(task) && task.request.action == 'break-glass' ? 'Veto' : 'Reject'
+const rejectionEnds = task => hasVeto(task) || requestersOf(task.request).includes(task.reader.name)
+const rejectLabel = task => hasVeto(task) && (task.request.action == 'break-glass' || task.emergency) ? 'Veto' : 'Reject'
 const fetchTask = async (digest, name, token) =>
   ({...await openTask(await callCoordinator(`requests/${digest.slice(7)}/${name}`, {token}), digest, name), token})
 const refetch = task => fetchTask(task.digest, task.reader.name, task.token).catch(() => task)
@@ -40,14 +42,14 @@ function showRequest(task) {
   const drawNote = text => text ? [element('h2', '', `Reason given by ${request.signer}`), quoted(text)] : []
   // The reason for an urgent request comes first, but it is shortened so that it cannot push the warnings out of sight.
   // The reason for a regular release comes after the findings, so that a reassuring note cannot distract from a warning.
-  const isUrgent = request.action != 'release', summary = shorten((reason ?? '').replace(/\s+/g, ' '), MAX_SUMMARY_CHARS)
-  const ticket = typeof request.notes?.ticket == 'string' ? shorten(request.notes.ticket.replace(/\s+/g, ' '), MAX_SUMMARY_CHARS) : ''
+  const isUrgent = request.action != 'release', summary = summarize(reason)
+  const ticket = typeof request.notes?.ticket == 'string' ? summarize(request.notes.ticket) : ''
   const context = [...drawNote(summary), ...ticket ? [element('h2', '', `Ticket given by ${request.signer}`), quoted(ticket, 'code')] : []]
   const isShortened = Array.from(reason ?? '').length > MAX_SUMMARY_CHARS
   const more = [folded.length && countOf(folded.length, 'more finding'), isShortened && 'Full reason', 'Files and full request']
   showScreen(`${VERBS[request.action]} ${releaseOf(task)}${request.action == 'break-glass' ? '' : '?'}`,
     subtitle(reported.until ? `${requester} · open until ${formatTime(reported.until)}` : requester),
-    ...isUrgent ? context : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawTargets(task),
+    ...isUrgent ? context : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawEmergency(task), ...drawTargets(task),
     ...reported.ratifies ? [subtitle('The coordinator reports that this request ratifies a break-glass release, which makes it a regular release.')] : [],
     ...drawFindings(shown.filter(finding => !folded.includes(finding) && !isDisclaimer(finding))),
     ...request.action == 'break-glass' || request.action == 'release' && warnings.length ? [subtitle(DISCLAIMER)] : [],
@@ -61,6 +63,16 @@ function showRequest(task) {
 /** A requester could open a second request as a decoy, so that a rejection leaves the real request open. */
 const drawTwin = task => task.reported.hasTwin ? [verdict('warning', `Another request for ${releaseOf(task)} is open`,
   'A decision here may not apply to it. Open the link in its own notification, or tell your colleagues.')] : []
+
+/** A rejection that ends the regular request also ends its emergency. This follows the count of warnings, so that the reason cannot hide it. */
+function drawEmergency(task) {
+  if (!task.emergency) return []
+  const {signer, reason} = task.emergency, isOpen = task.reported.state == 'open'
+  const advice = isOpen && rejectionEnds(task) ? 'If you object, your rejection here stops both the emergency and the regular release.'
+    : 'A decision here does not stop it. If you object, open the link in the newest notification about it, or call a colleague.'
+  return [verdict('warning', `${signer} requested an emergency release`, `You cannot approve the emergency on a phone. ${advice}`),
+    ...reason ? [element('h2', '', `Reason for the emergency, given by ${signer}`), quoted(summarize(reason))] : []]
+}
 
 function* drawVerdicts(task, warnings) {
   const {request: {action}, rule} = task, reviewers = namesOf(reviewsOf(task))
@@ -126,7 +138,7 @@ function drawFullRequest({request, digest}) {
 function offerDecisions(task, shown, warnings) {
   const {action} = task.request, isAsked = eligibleRoles(task, task.reader).length > 0
   const mayApprove = isAsked && action != 'break-glass' && !task.flaws.length && reviewsOf(task).length && !ownDecision(task, 'approval')
-  if (isAsked || hasVeto(task) || requestersOf(task.request).includes(task.reader.name)) {
+  if (isAsked || rejectionEnds(task)) {
     offer(`${rejectLabel(task)}…`, () => askRejection(task), warnings.length || !mayApprove ? 'main' : '')
   } else setStatus('You do not have a role that can approve or reject this request.')
   if (!mayApprove) return
@@ -165,9 +177,10 @@ function askToAcceptWarnings(task, shown, warnings) {
 
 function askRejection(task) {
   const [field, read] = drawReason('Reason (visible to your colleagues)')
-  const ends = hasVeto(task) || requestersOf(task.request).includes(task.reader.name)
-  showScreen(`${rejectLabel(task)} ${subjectOf(task)}?`,
-    subtitle(`${ends ? 'Your rejection ends the request.' : 'You do not have a veto, so other people may still approve the request.'} You cannot undo a rejection.`), field)
+  const effect = !rejectionEnds(task) ? 'You do not have a veto, so other people may still approve the request.'
+    : task.request.notes?.escalates ? 'Your rejection ends only the emergency, and not the regular request for the same files.'
+    : task.emergency ? 'Your rejection ends the request and its emergency release.' : 'Your rejection ends the request.'
+  showScreen(`${rejectLabel(task)} ${subjectOf(task)}?`, subtitle(`${effect} You cannot undo a rejection.`), field)
   offer(rejectLabel(task), () => decide(task, 'rejection', {roles: task.reader.roles}, {reason: read()}), 'danger whole signs')
   offer('Back', () => showRequest(task), 'whole')
 }
@@ -206,12 +219,12 @@ async function send(task, kind, body) {
 /** Show the result. A malicious coordinator can drop a rejection and lie about it, so no status is shown after one. */
 function showOutcome(task, decided) {
   if (decided == 'rejection') {
-    return showScreen(`You sent your rejection of ${subjectOf(task)}`, ...drawTwin(task),
+    return showScreen(`You sent your rejection of ${subjectOf(task)}`, ...rejectionEnds(task) ? [] : drawEmergency(task), ...drawTwin(task),
       verdict('unknown', 'Sent.', 'A phone cannot check that it arrived. If it is urgent, tell a colleague.'))
   }
   const {state} = task.reported
   showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`,
-    ...drawTwin(task), verdict(...STATES[state]), ...drawDecisions(task))
+    ...drawEmergency(task), ...drawTwin(task), verdict(...STATES[state]), ...drawDecisions(task))
   setStatus(`This status is reported by ${COORDINATOR_HOST}. This phone cannot verify it.`)
   if (state == 'open') offer('View the request again', () => showRequest(task))
   if (state == 'needs-witness') awaitWitness(task, decided)

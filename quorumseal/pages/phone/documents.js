@@ -101,6 +101,14 @@ async function openDecision(answer, envelope, digest, policy) {
   }
 }
 
+/** Return who escalated this request to an emergency and why, or null unless a key in the policy signed such a request. */
+async function openEmergency(answer, digest, policy) {
+  const {predicateType, predicate} = readJson(fromBase64(answer.emergency.payload))
+  const escalates = predicateType == typeOf('request') && fits(predicate, REQUEST) && predicate.action == 'break-glass' && predicate.notes?.escalates == digest
+  if (!escalates || !await findSigningKey(policy, predicate.signer, answer.emergency)) return null
+  return {signer: predicate.signer, reason: await findText(answer, predicate.notes.reason)}
+}
+
 /** Verify the coordinator's response and return the data for the screens. Any `flaws` prevent approving, but never rejecting. */
 async function openTask(answer, digest, name) {
   const request = await openNamed(answer.request.payload, digest, 'request')
@@ -128,7 +136,8 @@ async function openTask(answer, digest, name) {
     ...reason === null ? [`The reason given by ${request.signer} is missing or was modified`] : [],
     ...withheld.length ? [`Findings or comments from ${listNames(namesOf(withheld))} are missing or were modified`] : [],
   ]
-  return {digest, request, organization: root.organisation, reader, key, rule, targets, decisions, reason, flaws, reported: readReportedStatus(answer)}
+  const emergency = await openEmergency(answer, digest, policy).catch(() => null)
+  return {digest, request, organization: root.organisation, reader, key, rule, targets, decisions, reason, flaws, emergency, reported: readReportedStatus(answer)}
 }
 
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */

@@ -19,7 +19,7 @@ from tests.coordinator.dashboard.harness import (
     showing,
 )
 from tests.coordinator.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
-from tests.harness.documents import DAY, MINUTE, names, need
+from tests.harness.documents import DAY, MINUTE, names, need, subject
 from tests.harness.findings import org_with_findings
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 from tests.harness.publishers import with_targets
@@ -228,3 +228,30 @@ def test_labels_keep_their_capitals_and_a_fast_approval_does_not_take_no_time() 
     assert "Status URL" in people
     assert "under 1 min median of 1 regular release" in releases
     assert "2 of 2 the end of the veto window 10 min" in releases
+
+
+def test_an_emergency_and_its_regular_request_share_one_row_and_one_command() -> None:
+    org = org_with_findings(at=FOUNDED)
+    emergency = org.escalate(regular := org.submit_request(), "rita")
+    org.approve(regular, "alice")
+    org.approve(emergency, "alice")
+    with showing(org) as pages:
+        releases, release = pages.get("/releases").text, pages.get("/releases/widget/1.0").text
+        assert "1 item is waiting" in releases
+        assert "widget 1.0 Break-glass No signed findings a 1 of 2 carol or dan Due now" in releases
+        assert (release.count("quorumseal approve widget@1.0"), "--request" in release) == (1, False)
+        assert "on a phone" not in release
+        org.approve(emergency, "carol")
+        org.wait(10 * MINUTE)
+        org.cosign_checkpoint()
+        releases = pages.get("/releases").text
+        assert ("1 item is waiting" in releases, "carol or dan to ratify it" in releases) == (True, True)
+
+
+def test_a_regular_request_is_not_labeled_as_break_glass_because_of_an_unrelated_emergency() -> None:
+    org = org_with_findings(at=FOUNDED)
+    org.submit_request()
+    org.submit_request("alice", "break-glass", artifacts=(subject(content=b"other"),))
+    with showing(org) as pages:
+        text = pages.get("/releases").text
+    assert (text.count("widget 1.0 Break-glass"), text.count("widget 1.0 Waiting")) == (1, 1)

@@ -9,6 +9,7 @@ from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import UTC, datetime
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -75,6 +76,7 @@ def test_email_over_tls_needs_a_trusted_certificate_and_a_valid_login(
     (mail,) = server.mails
     assert (mail["To"], mail["Subject"]) == ("alice@acme.example", "Please review widget 1.0")
     assert mail["Message-ID"] == f"<{MESSAGE.id}@acme.example>"
+    assert mail["References"] == f"<{sha256(b'acme widget@1.0').hexdigest()}@acme.example>"
     paragraphs = mail.get_content().strip().split("\r\n\r\n")
     assert paragraphs == [*MESSAGE.notification.paragraphs, f"    {MESSAGE.command}", MESSAGE.link]
 

@@ -103,6 +103,7 @@ class PhoneRelay:
         version: str = "",
         why: str = "Faster.",
         ticket: str | None = None,
+        escalates: str | None = None,
         **changes: Any,
     ) -> Request:
         self._versions += 1
@@ -110,7 +111,7 @@ class PhoneRelay:
         with self.host.log() as (_, history):
             vetoes = vetoes_of(history, Action(action), "widget", version) or None
         notes = RequestNotes(
-            deadline=now() + DAY, reason=reason.digest, ticket=ticket, vetoes=vetoes
+            deadline=now() + DAY, reason=reason.digest, ticket=ticket, vetoes=vetoes, escalates=escalates
         ).to_json()
         artifacts = (subject(content=version.encode()),)
         asked = request(

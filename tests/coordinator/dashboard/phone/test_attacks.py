@@ -69,6 +69,20 @@ def test_an_approval_of_another_request_is_not_shown_as_a_review(
     assert ("Decisions" in phone.words, phone.buttons) == (False, ["Reject…"])
 
 
+def test_a_forged_or_unrelated_emergency_is_not_shown(acme: PhoneRelay, phone: PhoneBrowser) -> None:
+    regular, other = acme.submit_request(), acme.submit_request()
+    unrelated = acme.submit_request("break-glass", other.version, escalates=other.digest)
+    linked = replace(unrelated, notes={"escalates": regular.digest})
+    for envelope, is_shown in (
+        (sign(unrelated, "rita"), False),
+        (sign(linked, "mallory"), False),
+        (sign(linked, "rita"), True),
+    ):
+        phone.lie(lambda said, lie=envelope: said.update(emergency=lie.to_json()))  # type: ignore[misc] # binds it
+        phone.open(regular)
+        assert ("requested an emergency release" in phone.words) == is_shown
+
+
 def test_a_request_or_policy_that_does_not_match_the_link_is_not_shown(
     acme: PhoneRelay, phone: PhoneBrowser
 ) -> None:

@@ -176,6 +176,36 @@ def test_a_phone_can_veto_a_break_glass_request_but_cannot_approve_it(
     assert phone.open(asked).startswith("You sent your rejection")
 
 
+def test_one_veto_of_the_regular_request_also_ends_its_emergency(
+    acme: PhoneRelay, phone: PhoneBrowser
+) -> None:
+    regular = acme.submit_request()
+    emergency = acme.submit_request("break-glass", regular.version, "Logins fail.", escalates=regular.digest)
+    acme.approve(emergency, "alice bob")
+    phone.open(regular)
+    assert "rita requested an emergency release" in phone.words
+    assert ("Logins fail." in phone.words, "Another request" in phone.words) == (True, False)
+    phone.tap("Veto…", "Your rejection ends the request and its emergency release")
+    phone.write("No incident is open.")
+    phone.tap("Veto", "You sent your rejection")
+    ends = [(request.end_reason, request.ended_by) for request in acme.record(regular).requests]
+    assert ends == [(EndReason.REJECTED, ("pia",)), (EndReason.REJECTED, ())]
+
+
+def test_a_phone_approves_only_the_regular_half_of_an_escalation(
+    acme: PhoneRelay, phone: PhoneBrowser
+) -> None:
+    regular = acme.clean_request()
+    emergency = acme.submit_request("break-glass", regular.version, escalates=regular.digest)
+    phone.open(emergency)
+    assert (phone.buttons, "Another request" in phone.words) == (["Veto…"], False)
+    phone.tap("Veto…", "Your rejection ends only the emergency")
+    phone.open(regular)
+    phone.tap("Approve", "Approved, waiting for a witness")
+    ends = [request.end_reason for request in acme.record(regular).requests]
+    assert ends == [EndReason.COMMITTED, EndReason.SUPERSEDED]
+
+
 def test_a_phone_can_approve_a_request_that_lists_a_veto(acme: PhoneRelay, phone: PhoneBrowser) -> None:
     vetoed = acme.submit_request()
     phone.open(vetoed)

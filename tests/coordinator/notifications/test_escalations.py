@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a regular request and the emergency that escalates it are announced as one release."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.statements.notes import Reminder, RequestNotes
+from tests.coordinator.notifications.harness import EVERYBODY, Notifier
+from tests.harness.documents import DAY, HOUR, MINUTE, need, signer
+from tests.harness.findings import org_with_findings
+from tests.harness.in_memory_org import POLICY, witnessed_log
+from tests.harness.publishers import PYPI, with_targets
+
+APPROVE = "quorumseal approve widget@1.0"
+BY_ENGINEERS = (
+    *POLICY.rules[:2],
+    replace(POLICY.rules[2], quorum=(need("engineering", 2),)),
+    POLICY.rules[3],
+)
+
+
+def test_one_command_approves_an_emergency_and_later_ratifies_it() -> None:
+    notifier = Notifier(org := org_with_findings())
+    regular = org.submit_request()
+    assert notifier.dispatch() == {"Please review widget 1.0": "alice bob carol dan"}
+    emergency = org.escalate(regular, "rita")
+    assert notifier.dispatch() == {
+        "Break-glass: review widget 1.0 now": "alice bob carol dan",
+        "Break-glass: widget 1.0 was requested": "audit rita",
+    }
+    assert notifier.message("carol").command == APPROVE
+    org.approve(regular, "alice")
+    org.approve(emergency)
+    org.wait(10 * MINUTE)
+    org.cosign_checkpoint()
+    invitation = "Please ratify the break-glass release of widget 1.0"
+    assert notifier.dispatch()[invitation] == "carol dan"
+    assert {message.command for message in notifier.inbox.messages if message.subject == invitation} == {
+        APPROVE
+    }
+    assert notifier.dispatch(2 * DAY)[f"Reminder: {invitation}"] == "carol dan"
+
+
+def test_approvers_get_one_invitation_each_and_still_get_the_reminders_of_the_regular_request() -> None:
+    notifier = Notifier(org := org_with_findings(rules=BY_ENGINEERS))
+    org.escalate(regular := org.submit_request(), "rita")
+    assert notifier.dispatch() == {
+        "Break-glass: review widget 1.0 now": "alice bob",
+        "Break-glass: widget 1.0 was requested": "audit carol dan rita",
+        "Please review widget 1.0": "carol dan",
+    }
+    org.wait(2 * HOUR)
+    org.declare(Reminder, "rita", request=regular.digest)
+    assert notifier.dispatch() == {
+        "Please review widget 1.0": "alice bob",
+        "Reminder: Please review widget 1.0": "carol dan",
+    }
+
+
+def test_the_regular_request_is_announced_once_its_emergency_is_vetoed() -> None:
+    notifier = Notifier(org := org_with_findings())
+    emergency = org.escalate(org.submit_request(), "rita")
+    notifier.dispatch()
+    org.reject(emergency, "bob")
+    assert notifier.dispatch() == {
+        "The break-glass release of widget 1.0 was rejected by bob": EVERYBODY,
+        "Please review widget 1.0": "alice bob carol dan",
+    }
+
+
+def test_everyone_hears_once_that_a_veto_ended_both_requests() -> None:
+    notifier = Notifier(org := org_with_findings())
+    org.escalate(regular := org.submit_request())
+    org.reject(regular, "carol")
+    assert notifier.dispatch() == {"widget 1.0 was rejected by carol": EVERYBODY}
+    assert "Its emergency release will not take place." in notifier.message("bob").notification.paragraphs[0]
+
+
+def test_everyone_hears_that_the_regular_approvals_overtook_the_emergency() -> None:
+    notifier = Notifier(org := org_with_findings())
+    org.escalate(regular := org.submit_request())
+    org.approve(regular)
+    assert notifier.dispatch() == {"Break-glass is no longer needed for widget 1.0": EVERYBODY}
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_published"),
+    [({"break_glass": True}, True), ({}, False), ({"break_glass": True, "manual": True}, False)],
+)
+def test_publication_is_promised_only_if_the_delivery_rules_predict_it(
+    changes: dict[str, Any], is_published: bool
+) -> None:
+    log = witnessed_log("alice pub")
+    notifier = Notifier(org := org_with_findings(log=log, **with_targets(replace(PYPI, **changes))))
+    org.approve(org.escalate(org.submit_request(), "rita"))
+    notifier.dispatch()
+    text = " ".join(notifier.message("dan").notification.paragraphs)
+    assert ("it will be published to widget-pypi" in text) == is_published
+    assert ("It will not be published to widget-pypi" in text) != is_published
+
+
+def test_a_phone_gets_a_link_to_the_request_whose_veto_stops_the_most() -> None:
+    phones = (*POLICY.signers, signer("erin/phone", "security"), signer("finn/phone", "engineering"))
+    notifier = Notifier(org := org_with_findings(signers=phones))
+    regular = org.submit_request(notes=RequestNotes(deadline=org.now + HOUR).to_json())
+    emergency = org.escalate(regular)
+    notifier.dispatch()
+    assert notifier.message("erin").link == notifier.phone_link(regular.digest, "erin")
+    assert notifier.message("finn").link == notifier.phone_link(emergency.digest, "finn")
+    notifier.dispatch(HOUR)  # The regular request expires, and the emergency goes on.
+    assert notifier.message("erin").link == notifier.phone_link(emergency.digest, "erin")
