@@ -82,7 +82,7 @@ def request_release(team: ProcessOrg, version: str, reason: str, *failed: str, *
 
 
 def request_break_glass(team: ProcessOrg, version: str) -> None:
-    """Request and approve an emergency release as alice."""
+    """Open a regular request and its emergency as alice, and approve the emergency."""
     (team.computer("alice") / f"widget-{version}.tgz").write_bytes(package(version))
     reason = "--reason 'Logins fail for all EU customers. This restores the certificate.' --ticket INC-207"
     accept = "--yes --accept-warnings tests-missing"
@@ -130,7 +130,7 @@ def take_pictures(team: ProcessOrg, browser: Browser, mail: MailReceiver, direct
     save(phone.page, directory / "phone.png")
 
     request_break_glass(team, "2.3.2")
-    phone.open(emailed_link(mail, "carol", "widget 2.3.2"))
+    phone.open(emailed_link(mail, "carol", "Break-glass: "))
     save(phone.page, directory / "phone-break-glass.png")
     page.goto(f"http://{dashboard}/releases")
     save(page, directory / "dashboard-releases.png")

@@ -27,7 +27,7 @@ def test_a_release_is_requested_put_on_hold_and_revoked_as_the_guides_show(team:
 
     guide = Guide("how-to/revoke.md", team)
     team.publish("widget@1.0")
-    guide.run("alice", "quorumseal hold")
+    guide.run("alice", "quorumseal hold", add="--yes")
     team.run("bob", "hold widget@1.0 --reason Agreed. --yes")
     guide.run("alice", "quorumseal revoke")
     guide.run("bob", "quorumseal revoke")
@@ -56,7 +56,7 @@ def test_a_break_glass_release_is_shipped_and_ratified_as_the_guide_shows(team: 
     team.publish("widget@1.0.1")
     assert "ratified (fully approved) bundle" in team.verify("1.0.1").text
     team.run("consumer", "verify widget-1.0.1.tar.gz --trust trust.json --version 1.0.1 --allow-break-glass")
-    guide.run("alice", "quorumseal report")
+    guide.run("alice", "quorumseal report", add="--yes")
     guide.run("carol", "quorumseal approve")
     team.run("alice", "fetch widget@1.0.1")
     team.publish("widget@1.0.1")
