@@ -20,7 +20,6 @@ from signer_agent.releases.release_argument import ReleaseId, describe_requester
 from signer_agent.releases.suggestions import suggest_release
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.review import check_job_token
-from signer_agent.signing.statements import now
 
 
 def choose_reused_request(agent: Agent, release: ReleaseId, action: Action, *, yes: bool) -> CeremonyState:
@@ -42,9 +41,6 @@ def choose_reused_request(agent: Agent, release: ReleaseId, action: Action, *, y
     if not earlier:
         next_step = f"{suggest_release(agent, release)}List the files, or their directory, after the release."
         raise UserFacingError("usage.arguments", f"No files were specified for {release}", next_step)
-    if any(not ceremony.ending and ceremony.deadline <= now() for ceremony in regular):
-        reason = f"The request for {release} has expired, but the coordinator has not logged that yet"
-        raise UserFacingError("request.open_exists", reason, "Run this command again in a minute.")
     first = earlier[0]
     if obstacle := (
         _find_objection(agent, earlier)

@@ -41,7 +41,13 @@ from signer_agent.review.approval import (
 )
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.local_artifacts import ArtifactSources
-from signer_agent.review.review import Review, gather_requested_files, review_ceremony, review_request
+from signer_agent.review.review import (
+    Review,
+    check_job_token,
+    gather_requested_files,
+    review_ceremony,
+    review_request,
+)
 
 _NEEDS_GO_AHEAD: Final = {
     DeliveryReason.MANUAL: "the target is manual",
@@ -55,11 +61,12 @@ def review_with_partner(
     """Return the review of a logged request, and for an emergency also the review of its regular request."""
     request = ceremony.request
     partner = find_partner(ceremony, ceremonies_of(agent.history, request.product, request.version))
-    if partner is None:
+    evidence = read_evidence(agent, ceremony)
+    if partner is None or check_job_token(agent, request, evidence).error:
         return review_ceremony(agent, ceremony, sources, directory), None
     files = gather_requested_files(agent, ceremony, sources, directory)
     regular = review_request(agent, partner.request, files, read_evidence(agent, partner), directory)
-    return review_request(agent, request, files, read_evidence(agent, ceremony), directory, regular), regular
+    return review_request(agent, request, files, evidence, directory, regular), regular
 
 
 def check_files_are_proved(regular: Review | None) -> None:
@@ -146,7 +153,7 @@ def draw_consequences(context: CommandContext, emergency: Request, regular: Revi
 def _describe_follow_up(until: datetime, ratifiers: str, context: CommandContext) -> str:
     report_within = duration_text(require_readable(context.agent.state.settings).report_within)
     return (
-        f"It stops verifying on {time_text(until)}, unless it has the regular approval of {ratifiers}. "
+        f"It stops verifying on {time_text(until)}, unless it is ratified by {ratifiers}. "
         f"An incident report is due within {report_within}."
     )
 
@@ -160,7 +167,7 @@ def _describe_ratifiers(context: CommandContext, emergency: Request, regular: Re
     ceremony = state.open_ceremonies.get(regular.request.digest if regular else "")
     missing = names - {signed.decision.signer for signed in (ceremony.decisions if ceremony else ())}
     is_known = missing and len(names) == count_seats(quorum)
-    return names_text(sorted(missing), you=context.name) if is_known else "its full quorum"
+    return names_text(sorted(missing), you=context.name) if is_known else "the regular approvers"
 
 
 def _find_warnings(
@@ -169,7 +176,7 @@ def _find_warnings(
     state, release = context.agent.state, ReleaseId.of(emergency)
     predicted, until_ratified = (
         predict_emergency(emergency, state),
-        f"until it has the regular approval of {ratifiers}",
+        f"until it is ratified by {ratifiers}",
     )
     for target, reason in predicted.items():
         place = describe_targets([replace(target, manual=None)])

@@ -82,7 +82,8 @@ def machine_approves(people: CliOrg) -> bool:
 
 
 def check_nobody_approves(people: CliOrg, why: str, *, exit_code: int = 3) -> None:
-    answer = people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=exit_code)
+    line = f"approve widget@1.0 {DESPITE_ALL} --request {people.ceremony_states()[-1].request.digest}"
+    answer = people.refused("alice", line, exit_code=exit_code)
     assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
     assert not machine_approves(people)
 

@@ -122,11 +122,11 @@ class CliOrg:
         assert self.link.calls.count("submit") == before
         return answer
 
-    def paste(self, who: str, answer: CommandResult, *, exit_code: int = 0) -> CommandResult:
+    def paste(self, who: str, answer: CommandResult, *typed: Typed, exit_code: int = 0) -> CommandResult:
         """Run the command that the last line of an earlier command's output suggests."""
         last = (answer.err if answer.code else answer.out).splitlines()[-1]
         return self.run(
-            who, last.partition("quorumseal ")[2].replace("TEXT", "Because."), exit_code=exit_code
+            who, last.partition("quorumseal ")[2].replace("TEXT", "Because."), *typed, exit_code=exit_code
         )
 
     def force(

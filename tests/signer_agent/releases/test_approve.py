@@ -121,11 +121,11 @@ def test_approve_with_yes_refuses_a_request_that_replaced_the_reviewed_one(peopl
     first = people.org.submit_request()
     people.run("alice", "review widget@1.0")
     people.org.reject(first, "rita")
-    people.org.submit_request(action="break-glass")
+    people.org.submit_request("bob")
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == "review.other"
     people.paste("alice", answer)
-    assert "approved the break-glass" in people.run("alice", f"{APPROVE} --yes").text
+    assert "You approved widget 1.0" in people.run("alice", f"{APPROVE} --yes").text
 
 
 def test_approve_requires_the_request_option_when_several_requests_are_open(people: CliOrg) -> None:
@@ -161,7 +161,8 @@ def test_approve_refuses_an_invalid_request_that_a_hostile_coordinator_logged(
 ) -> None:
     people.org.release()
     asked = people.force(**changes)
-    assert people.refused("alice", f"approve widget@{asked.version}", exit_code=3).code_and_cause == code
+    line = f"approve widget@{asked.version} --request {asked.digest}"
+    assert people.refused("alice", line, exit_code=3).code_and_cause == code
 
 
 def test_an_image_manifest_cannot_be_requested_or_approved_as_a_file(people: CliOrg) -> None:
@@ -269,10 +270,12 @@ def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOr
 
 
 def test_one_rejection_during_the_veto_window_ends_a_break_glass_request(people: CliOrg) -> None:
-    people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes")
-    assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes").text
+    emergency = people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes --json").json[
+        "request"
+    ]
+    assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes --request {emergency}").text
     people.run("bob", "reject widget@1.0 --reason 'It is not down' --yes")
-    people.run("alice", "wait widget@1.0", exit_code=3)
+    assert people.ceremony_states()[-1].vetoed_by == {"bob"}
 
 
 def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) -> None:

@@ -35,14 +35,14 @@ def submit_policy(people: CliOrg, monkeypatch: pytest.MonkeyPatch, **changes: An
 
 
 def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_command(people: CliOrg) -> None:
-    people.org.submit_request()
+    repeat = f"{VETO} --request {people.org.submit_request().digest}"
     assert (
         "✓ You vetoed widget 1.0. ○ Not confirmed yet: alice and bob have not received your veto. Until they"
         " have, a compromised coordinator could ignore it. Tell them directly."
         " Ask them to run: quorumseal list To wait for them: quorumseal wait --confirmed"
         " ✗ widget 1.0 was rejected by carol."
     ) in people.run("carol", VETO).text
-    again = people.run("carol", f"{VETO} --json").json
+    again = people.run("carol", f"{repeat} --json").json
     assert (again["done"], again["unconfirmed"], "code" in again) == (True, ["alice", "bob"], False)
     for command in "list", "show widget@1.0":
         missing = "○ Not confirmed yet: bob has not received {} veto of widget 1.0."
@@ -54,7 +54,7 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
 
     assert "onfirmed" not in people.run("bob", "list").text
     assert people.run("carol", f"{WAIT} --json").json == {"confirmed": True, "unconfirmed": []}
-    assert f"{CONFIRMED} your veto." in people.run("carol", VETO).text
+    assert f"{CONFIRMED} your veto." in people.run("carol", repeat).text
 
 
 @pytest.mark.policy(log=witnessed_log(threshold=2))
@@ -73,12 +73,12 @@ def test_the_screen_says_if_some_of_those_who_are_missing_would_do(people: CliOr
     ],
 )
 def test_a_missing_machine_is_exit_code_5(people: CliOrg, who: str, command: str, subject: str) -> None:
-    people.org.submit_request()
+    digest = people.org.submit_request().digest
     assert (
         f"! Not confirmed yet: ci has not received your {subject}."
         in people.run(who, command, exit_code=5).text
     )
-    result = people.run(who, f"{command} --json", exit_code=5).json
+    result = people.run(who, f"{command} --request {digest} --json", exit_code=5).json
     assert (result["done"], result["unconfirmed"], result["code"]) == (True, ["ci"], "stop.unconfirmed")
     assert "code" not in people.run(who, "list --json").json
 
@@ -130,11 +130,11 @@ def test_a_blocked_witness_is_named_with_the_reason(people: CliOrg) -> None:
 
 
 def test_a_veto_in_a_finished_log_is_never_shown_as_confirmed(people: CliOrg) -> None:
-    people.org.submit_request()
-    people.run("carol", VETO)
+    veto = f"{VETO} --request {people.org.submit_request().digest}"
+    people.run("carol", veto)
     people.link.start_new_log()
     people.org.cosign_checkpoint("alice bob carol")
-    assert "Not confirmed: your veto is in a finished log." in people.run("carol", VETO).text
+    assert "Not confirmed: your veto is in a finished log." in people.run("carol", veto).text
     assert people.run("carol", "show widget@1.0 --json").json["confirmed"] is False
 
 
@@ -179,10 +179,9 @@ def test_submit_reports_the_result_of_an_air_gapped_veto(people: CliOrg, is_too_
 def test_renewing_the_last_approval_of_a_revocation_reports_who_is_missing(people: CliOrg) -> None:
     people.org.release(witness="ci")
     request = people.org.submit_request(action="revoke")
-    people.run("alice", "approve widget@1.0 --yes")
+    people.run("alice", f"approve widget@1.0 --yes --request {request.digest}")
     people.org.change()
-    people.org.resume(request)
-    people.run("carol", "approve widget@1.0 --yes")
+    people.run("carol", f"approve widget@1.0 --yes --request {people.org.resume(request).digest}")
     text = people.run("alice", "approve --reapprove --yes", exit_code=5).text
     assert "ci has not received the revocation of widget 1.0." in text
 
@@ -265,5 +264,5 @@ def test_an_honest_second_request_shows_the_veto_and_completes(people: CliOrg) -
 def test_the_prompt_says_if_other_requests_stay_open(people: CliOrg, who: str, command: str) -> None:
     own, other = people.org.submit_request("carol"), people.org.submit_request()
     text = people.run(who, f"{command} --request {own.digest}").text
-    assert "This is not a veto, so the other requests for this version stay open." in text
+    assert "This does not end widget 1.0, requested by rita." in text
     assert other.digest in people.org.state.open_ceremonies

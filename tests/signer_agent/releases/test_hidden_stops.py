@@ -135,7 +135,7 @@ def test_a_veto_ends_a_parallel_request_for_the_version(people: CliOrg) -> None:
         people.run(name, APPROVE, exit_code=None)
     assert not people.org.ceremony_state_of(real).is_committed
     assert people.org.ceremony_state_of(real).ending == "rejected"
-    assert "Your veto also ends the request by bob for widget 1.0" in vetoed.text
+    assert "This also ends widget 1.0, requested by bob" in vetoed.text
 
 
 def test_a_forged_job_request_in_the_vetoers_name_does_not_turn_the_veto_into_a_cancellation(
@@ -161,8 +161,8 @@ def test_a_stop_that_is_withheld_from_the_publisher_is_an_error(
         result = renew_policy(people, monkeypatch)
     else:
         people.org.submit_request(action=stop)
-        people.run("carol", "approve widget@1.0 --yes")
-        result = people.run("bob", "approve widget@1.0 --yes", exit_code=None)
+        people.run("carol", f"{stop} widget@1.0 --reason Bad. --yes")
+        result = people.run("bob", f"{stop} widget@1.0 --reason Bad. --yes", exit_code=None)
     assert (result.exit, "Not confirmed yet: pub has not received" in result.text) == (5, True)
     people.run("pub", "agent run --once")
     assert "Confirmed." in people.run("bob", WAIT).text
@@ -183,8 +183,8 @@ HOLDERS = KeyShareHolders(
 def test_a_revocation_that_is_withheld_from_enough_holders_names_them(people: CliOrg) -> None:
     people.org.release(witness="bob")
     people.org.submit_request(action="revoke")
-    people.run("carol", "approve widget@1.0 --yes")
-    text = people.run("bob", "approve widget@1.0 --yes").text
+    people.run("carol", "revoke widget@1.0 --reason Bad. --yes")
+    text = people.run("bob", "revoke widget@1.0 --reason Bad. --yes").text
     assert "Not confirmed yet: dan and rita have not received the revocation of widget 1.0." in text
     assert "Any 1 of these 2 would be enough." in text
     people.run("rita", "list")

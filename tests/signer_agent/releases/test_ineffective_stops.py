@@ -49,7 +49,7 @@ def test_a_revocation_is_not_confirmed_without_its_commit_entry(people: CliOrg, 
 
     people.link.take = log_without_commit
     for name in "alice", "carol":
-        people.run(name, "approve widget@1.0 --yes")
+        people.run(name, f"approve widget@1.0 --yes --request {revocation.digest}")
     org.force("abort" if is_aborted else "commit", {"ending": "expired"} if is_aborted else None, revocation)
     assert people.run("carol", WAIT, exit_code=None).exit == (3 if is_aborted else 0)
 
@@ -113,7 +113,7 @@ def test_rejecting_a_decoy_does_not_erase_a_dropped_veto(people: CliOrg) -> None
 def test_wait_keeps_waiting_while_a_revocation_collects_its_approvals(people: CliOrg) -> None:
     people.org.release(witness="carol")
     revocation = people.org.submit_request(action="revoke")
-    people.run("carol", "approve widget@1.0 --yes")
+    people.run("carol", "revoke widget@1.0 --reason Bad. --yes")
 
     def approve_meanwhile(page: LogPage) -> LogPage:
         if "wait" in people.link.calls and revocation.digest in people.org.state.open_ceremonies:
@@ -214,10 +214,10 @@ def test_a_submitted_approval_of_a_vetoed_release_is_not_a_stop(people: CliOrg) 
 @pytest.mark.policy(log=witnessed_log())
 def test_a_veto_names_the_witnesses_that_a_withheld_policy_then_removes(people: CliOrg) -> None:
     withheld = people.org.propose(log=witnessed_log("carol"))
-    people.org.submit_request()
-    people.run("carol", VETO)
+    veto = f"{VETO} --request {people.org.submit_request().digest}"
+    people.run("carol", veto)
     people.org.adopt(withheld)
-    for command in VETO, WAIT:
+    for command in veto, WAIT:
         assert "still accept alice and bob as witnesses" in people.run("carol", command).text
 
 

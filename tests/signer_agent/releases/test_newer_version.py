@@ -53,8 +53,8 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
 
     people.run("rita", "hold widget@0.9 --reason Suspicious. --yes")
     for name in ("alice", "carol"):
-        people.run(name, "approve widget@0.9 --yes")
-    assert people.ceremony_states("0.9")[-1].is_witnessed
+        people.run(name, "hold widget@0.9 --reason Suspicious. --yes")
+    assert people.ceremony_states("0.9")[1].is_witnessed
 
     for name in ("alice", "bob"):
         people.run(name, "key block dan --yes")

@@ -25,7 +25,7 @@ def test_a_break_glass_request_over_the_quota_is_not_approved_even_if_it_was_log
     for version in ("0.1", "0.2", "0.3"):
         people.org.release(version, "break-glass")
     people.force(action="break-glass")
-    assert people.refused("alice", f"{APPROVE} --yes").code == "break_glass.quota"
+    assert people.refused("alice", APPROVE).code == "break_glass.quota"
 
 
 def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: CliOrg) -> None:

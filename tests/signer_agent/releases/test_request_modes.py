@@ -8,7 +8,7 @@ import pytest
 from quorumseal.cli.main import main
 
 CONTENTS = ["--evidence file", "--download https://acme.example/files", "--ticket T-1"]
-EXCEPTIONS = ["--waive tests", "--lift", "--for bob", "--supersede"]
+EXCEPTIONS = ["--waive tests", "--lift", "--for bob"]
 SIGNING = ["--deadline 2d", "--reason why", "--check tests", "--role qa", "--accept-warnings lift"]
 AIR_GAP = ["--from log", "--out signed"]
 HARMLESS = ["--yes", "--no-approve", "--no-upload", "--home home", "--json"]

@@ -72,13 +72,15 @@ def test_running_request_twice_across_an_air_gap_sends_each_statement_once(peopl
 @pytest.mark.parametrize(
     "new", ["--reason Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
 )
-def test_changing_the_details_of_an_open_request_needs_the_supersede_option(people: CliOrg, new: str) -> None:
+def test_changing_the_details_of_an_open_request_replaces_it_only_at_a_prompt(
+    people: CliOrg, new: str
+) -> None:
     people.run("rita", f"{START} --yes")
     assert people.refused("rita", f"{START} {new} --yes").code == "request.open_exists"
-    for _ in range(2):
-        people.run("rita", f"{START} {new} --supersede --yes")
+    assert "This cancels your open request" in people.run("rita", f"{START} {new}", "yes").text
+    people.run("rita", f"{START} {new} --yes")
     assert [ceremony_state.ending for ceremony_state in people.ceremony_states()] == [
-        EndReason.SUPERSEDED,
+        EndReason.CANCELED,
         None,
     ]
 
@@ -137,7 +139,7 @@ def test_a_request_without_files_reuses_break_glass_files_but_not_those_of_an_op
     people: CliOrg,
 ) -> None:
     people.org.submit_request("bob", version="2.0")
-    people.refused("rita", "request widget@2.0 --yes", exit_code=2)
+    assert "bob has already requested" in people.refused("rita", "request widget@2.0 --yes", exit_code=0).text
     people.org.release(action="break-glass")
     people.run("rita", "request widget@1.0 --yes")
     assert people.ceremony_states()[-1].request.artifacts == (subject(),)
@@ -153,7 +155,7 @@ def test_a_revocation_or_hold_leaves_out_files_shared_with_valid_releases(people
     line = f"{verb} widget@1.0 --reason Bad --yes"
     assert "--accept-warnings shared-files" in people.refused("alice", f"{line} --all-files").text
     assert "shared with widget 2.0 and will remain valid" in people.run("alice", line).text
-    people.run("carol", "approve widget@1.0 --yes")
+    people.run("carol", line)
     people.run("rita", "wait widget@1.0", exit_code=4)
     people.run("rita", "wait widget@2.0", exit_code=0)
 
@@ -246,8 +248,9 @@ def test_the_last_approver_of_a_revocation_is_told_to_remove_the_release_key_sig
 ) -> None:
     people.org.release()
     people.org.submit_request(action="revoke")
-    people.run("alice", "approve widget@1.0 --yes")
-    assert "Remove widget@1.0.signatures from" in people.run("carol", "approve widget@1.0 --yes").text
+    line = "revoke widget@1.0 --reason Bad --yes"
+    people.run("alice", line)
+    assert "Remove widget@1.0.signatures from" in people.run("carol", line).text
 
 
 def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:

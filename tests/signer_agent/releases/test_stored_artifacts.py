@@ -35,7 +35,7 @@ def test_a_request_uploads_its_files_unless_told_not_to(people: CliOrg, line: st
     assert "upload" not in people.link.calls
     assert "The upload is complete" in people.run("rita", line).text
     assert people.link.artifacts == {DIGEST: GOOD}
-    assert len(people.ceremony_states()) == 1
+    assert len(people.ceremony_states()) == (1 if line == REQUEST else 2)
 
 
 def test_repeating_an_embargoed_request_does_not_upload_local_files(people: CliOrg) -> None:

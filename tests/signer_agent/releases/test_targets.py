@@ -65,7 +65,9 @@ def test_a_requester_who_approves_sees_the_targets_that_would_get_the_release(pe
     people.run("carol", "approve widget@1.0 --yes")
     people.build(b"fix")
     emergency = people.run("bob", f"break-glass widget@1.1 {ARTIFACT} --reason Outage. --yes").text
-    assert 'widget 1.1 will be published to production after "quorumseal publish". ' in emergency
+    assert (
+        'NOT be published to production until an approver runs "quorumseal publish widget@1.1"' in emergency
+    )
     assert "will be published" not in people.run("bob", "hold widget@1.0 --reason Odd. --yes").text
 
 

@@ -37,7 +37,8 @@ def test_an_empty_ticket_means_no_ticket(people: CliOrg) -> None:
 def test_a_request_with_another_ticket_is_not_mistaken_for_a_repetition(people: CliOrg) -> None:
     people.run("rita", f"{REQUEST} --ticket CHG-1")
     assert "already requested" in people.run("rita", f"{REQUEST} --ticket CHG-1").text
-    people.run("rita", f"{REQUEST} --ticket CHG-2 --supersede")
+    people.paste("rita", people.refused("rita", f"{REQUEST} --ticket CHG-2"), "yes")
+    people.run("rita", f"{REQUEST} --ticket CHG-2")
     assert tickets(people) == ["CHG-1", "CHG-2"]
 
 

@@ -1,0 +1,315 @@
+# SPDX-License-Identifier: Apache-2.0
+"""People escalate, approve, stop, and ratify a release without ever choosing between its two requests."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.policy import ReleaseKey
+from tests.ci.harness.escalation import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.ci.harness.escalation import team as team
+from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, need
+from tests.harness.in_memory_org import witnessed_log
+from tests.harness.keys import key
+
+pytestmark = pytest.mark.slow
+
+
+def test_two_people_type_one_command_each_and_the_third_ratifies_with_one(team: EmergencyOrg) -> None:
+    team.push()
+    first = team.run("alice", ESCALATE, "yes").text
+    assert "Emergency release of widget 1.0, with the files that CI requested" in first
+    assert "Publishes To index (pypi:widget). An upload cannot be undone." in first
+    assert "This is also your permanent, regular approval for the engineering role." in first
+    assert "Emergency: widget 1.0 needs approval now. It is waiting for bob, carol, or rita." in first
+    assert "NOT" not in first
+    assert team.run("bob", "list").text.count("widget") == 2, "one row, and one suggested command"
+    second = team.run("bob", "approve", "yes").text
+    assert "Logins fail." in second
+    assert "unless someone vetoes it" in second
+    assert team.summary() == ["release alice bob open", "break-glass alice bob open"]
+    team.org.wait(MINUTE)
+    team.org.cosign_checkpoint("pub")
+    waited = team.run("alice", "wait widget@1.0", exit_code=6).text
+    assert "To get it ratified, ask carol to run: quorumseal approve widget@1.0" in waited
+    assert "as a break-glass release; waiting for you to ratify it" in team.run("carol", "list").text
+    third = team.run("carol", "approve", "yes").text
+    assert team.summary() == ["release alice bob carol committed", "break-glass alice bob committed"]
+    assert "--request" not in first + second + waited + third
+
+
+def test_the_regular_request_is_extended_to_the_end_of_the_emergency(team: EmergencyOrg) -> None:
+    team.push()
+    team.run("alice", ESCALATE, "yes")
+    regular, emergency = team.ceremony_states()
+    assert regular.deadline == emergency.request.expires > regular.request.signed_at + 2 * DAY
+
+
+def test_someone_who_may_not_extend_the_regular_request_is_told_who_can(team: EmergencyOrg) -> None:
+    team.push()
+    text = team.run("rita", ESCALATE, "yes").text
+    assert "To extend it, alice, bob, or carol can run: quorumseal extend widget@1.0" in text
+    team.run("bob", "extend widget@1.0 --yes")
+    assert [len(ceremony.declared) for ceremony in team.ceremony_states()] == [1, 0]
+
+
+def test_without_an_open_request_one_prompt_opens_both(team: EmergencyOrg) -> None:
+    assert "The upload is complete" in team.run("alice", f"{ESCALATE} {ARTIFACT}", "yes").text
+    team.run("bob", APPROVE, "yes")
+    assert team.summary() == ["release alice bob open", "break-glass alice bob open"]
+
+
+def test_an_emergency_stands_alone_if_the_regular_request_is_impossible(team: EmergencyOrg) -> None:
+    team.org.block("carol", "alice bob")
+    text = team.run("alice", f"{ESCALATE} {ARTIFACT}", "yes").text
+    assert 'Someone must later run "quorumseal request widget@1.0"' in text
+    assert team.summary() == ["break-glass alice open"]
+
+
+def test_a_later_regular_request_and_a_lone_emergency_are_one_release(team: EmergencyOrg) -> None:
+    team.org.submit_request("alice", "break-glass")
+    team.run("alice", f"request widget@1.0 {ARTIFACT} --no-approve --yes")
+    team.run("bob", APPROVE, "yes")
+    assert team.summary() == ["break-glass bob open", "release bob open"]
+    team.run("alice", "cancel widget@1.0 --yes", exit_code=5)
+    assert team.summary() == ["break-glass bob alice cancelled", "release bob alice cancelled"]
+
+
+def test_earlier_approvals_stay_on_the_regular_request_and_their_signers_approve_once_more(
+    team: EmergencyOrg,
+) -> None:
+    team.push()
+    team.run("bob", f"{APPROVE} --yes")
+    team.run("alice", ESCALATE, "yes")
+    assert "permanent" not in team.run("bob", APPROVE, "yes").text
+    assert team.summary() == ["release bob alice open", "break-glass alice bob open"]
+
+
+@pytest.mark.parametrize("line", [ESCALATE, APPROVE])
+def test_no_emergency_approval_is_signed_if_the_regular_approval_completes_the_release(
+    team: EmergencyOrg, line: str
+) -> None:
+    regular = team.org.approve(team.push(), "alice bob", ALL)
+    if line == APPROVE:
+        team.escalate(regular)
+    assert "as a regular release" in team.run("carol", line, "yes").text
+    assert (
+        team.summary()
+        == ["release alice bob carol committed", "break-glass superseded"][: 1 + (line == APPROVE)]
+    )
+
+
+def test_an_air_gapped_approver_who_completes_the_release_needs_no_emergency_approval(
+    team: EmergencyOrg,
+) -> None:
+    team.build(GOOD)
+    team.escalate(team.org.approve(team.org.submit_request("alice"), "alice bob", ALL))
+    team.run("bob", "fetch --log log.transfer")
+    team.run("carol", f"{APPROVE} --from log.transfer --out signed.transfer", "yes")
+    assert "was not needed" in team.run("bob", "submit signed.transfer").text
+
+
+def test_an_air_gapped_signer_opens_both_requests_in_one_transfer_file(team: EmergencyOrg) -> None:
+    team.run("bob", "fetch --log log.transfer")
+    team.run("carol", f"{ESCALATE} {ARTIFACT} --from log.transfer --out signed.transfer", "yes")
+    team.run("bob", "submit signed.transfer")
+    assert team.summary() == ["release carol open", "break-glass carol open"]
+
+
+def test_a_second_break_glass_command_approves_the_open_emergency(team: EmergencyOrg) -> None:
+    team.push()
+    team.run("alice", ESCALATE, "yes")
+    assert "alice has already requested" in team.run("bob", ESCALATE, "yes").text
+    assert "You have already approved" in team.refused("alice", ESCALATE, exit_code=0).text
+    assert team.summary() == ["release alice bob open", "break-glass alice bob open"]
+
+
+def test_two_people_at_the_prompt_at_once_open_one_emergency(team: EmergencyOrg) -> None:
+    regular = team.push()
+
+    def escalate_meanwhile() -> str:
+        team.escalate(regular)
+        return "yes"
+
+    assert "a colleague was faster" in team.run("bob", ESCALATE, escalate_meanwhile, "yes").text
+    assert team.summary() == ["release bob open", "break-glass bob open"]
+
+
+def test_nobody_has_to_choose_between_two_emergencies_for_the_same_request(team: EmergencyOrg) -> None:
+    regular = team.push()
+    team.escalate(regular), team.escalate(regular, "alice")
+    assert team.run("bob", "show widget@1.0").text.count("Emergency:") == 1
+    team.run("bob", APPROVE, "yes")
+    assert team.summary() == ["release bob open", "break-glass bob open", "break-glass open"]
+
+
+@pytest.mark.parametrize(
+    "warning",
+    [
+        pytest.param(
+            "NOT be published to index (pypi:widget) until it is ratified by",
+            marks=pytest.mark.policy(target={"break_glass": None}),
+        ),
+        pytest.param(
+            'until an approver runs "quorumseal publish widget@1.0"',
+            marks=pytest.mark.policy(target={"manual": True}),
+        ),
+        pytest.param("while every witness's computer is off", marks=pytest.mark.policy(log=witnessed_log())),
+        pytest.param(
+            "It will lack the release key's signature",
+            marks=pytest.mark.policy(
+                release_keys=(ReleaseKey(key=key("release"), products=names("widget")),)
+            ),
+        ),
+    ],
+)
+def test_every_prompt_says_what_the_emergency_will_not_achieve(team: EmergencyOrg, warning: str) -> None:
+    team.push()
+    assert warning in team.refused("alice", ESCALATE, "", exit_code=3).text
+    team.run("alice", ESCALATE, "yes")
+    assert warning in team.run("bob", "review widget@1.0").text
+    assert warning in team.refused("bob", APPROVE, "", exit_code=3).text
+
+
+@pytest.mark.policy(
+    regular={"quorum": (need("engineering"), need("release"), need("security", checks="scan"))}
+)
+def test_only_the_emergency_is_signed_if_a_check_of_the_regular_rule_is_missing(team: EmergencyOrg) -> None:
+    team.push()
+    assert "You will sign only the emergency. Your role must perform" in team.run("bob", ESCALATE, "yes").text
+    team.run("bob", f"{APPROVE} --check scan --yes")
+    assert team.summary() == ["release bob open", "break-glass bob open"]
+
+
+def test_one_veto_of_the_regular_request_ends_both(team: EmergencyOrg) -> None:
+    team.escalate(team.push())
+    text = team.run("bob", REJECT, "yes", exit_code=5).text
+    assert "To veto only the emergency instead:" in text
+    assert "widget 1.0 was rejected by bob" in text
+    assert team.summary() == ["release bob rejected", "break-glass rejected"]
+
+
+def test_someone_with_a_veto_over_emergencies_ends_only_the_emergency(team: EmergencyOrg) -> None:
+    team.escalate(team.push(), "alice")
+    team.run("rita", f"{REJECT} --yes", exit_code=5)
+    assert team.summary() == ["release open", "break-glass rita rejected"]
+    assert "rita rejected an earlier request" in team.run("bob", "review widget@1.0").text
+    assert "would release a version that was vetoed" in team.run("bob", ESCALATE, "yes", "It is safe.").text
+
+
+@pytest.mark.policy(
+    regular={"veto": names("security"), "quorum": (need("everyone", 3),)},
+    emergency={"veto": names("security")},
+)
+def test_someone_without_a_veto_rejects_both_requests_starting_with_the_emergency(team: EmergencyOrg) -> None:
+    team.escalate(team.push())
+    team.run("carol", f"{REJECT} --yes", exit_code=5)
+    regular, emergency = team.ceremony_states()
+    assert team.summary() == ["release carol open", "break-glass carol open"]
+    assert emergency.chain[-1].position < regular.chain[-1].position
+
+
+@pytest.mark.parametrize(
+    ("who", "summary"),
+    [
+        ("alice", ["release alice cancelled", "break-glass cancelled"]),
+        ("bob", ["release open", "break-glass bob cancelled"]),
+        ("carol", ["release carol cancelled", "break-glass cancelled"]),
+        ("rita", ["release open", "break-glass rita cancelled"]),
+    ],
+)
+def test_cancel_ends_the_signers_own_request_or_else_what_their_veto_allows(
+    team: EmergencyOrg, who: str, summary: list[str]
+) -> None:
+    team.escalate(team.push(), "bob")
+    team.run(who, "cancel widget@1.0", "yes", exit_code=5)
+    assert team.summary() == summary
+
+
+def test_a_veto_after_the_commit_ends_the_ratification_and_suggests_a_revocation(team: EmergencyOrg) -> None:
+    team.ship()
+    result = team.run("carol", REJECT, "yes", exit_code=3)
+    assert "The bundle of the break-glass release stays valid." in result.text
+    assert result.out.endswith("To revoke it:  quorumseal revoke widget@1.0 --reason TEXT\n")
+    assert "the emergency was called off" in team.run("bob", "show widget@1.0").text
+
+
+@pytest.mark.parametrize(("who", "line"), [("rita", REJECT), ("alice", "cancel widget@1.0")])
+def test_anything_but_a_veto_is_too_late_after_the_commit(team: EmergencyOrg, who: str, line: str) -> None:
+    team.ship()
+    assert "quorumseal hold widget@1.0 --reason TEXT" in team.refused(who, line).text
+
+
+def test_after_a_policy_change_the_screen_says_to_repeat_the_emergency(team: EmergencyOrg) -> None:
+    regular = team.push()
+    team.escalate(regular)
+    team.org.change()
+    team.org.resume(regular)
+    assert (
+        "If it is still an emergency: quorumseal break-glass widget@1.0"
+        in team.run("bob", "show widget@1.0").text
+    )
+    team.run("bob", ESCALATE, "yes")
+    assert team.summary()[2:] == ["release bob open", "break-glass bob open"]
+
+
+@pytest.mark.parametrize("line", ["request widget@1.0", ESCALATE])
+def test_other_files_replace_only_the_signers_own_request(team: EmergencyOrg, line: str) -> None:
+    team.push()
+    team.build(b"other")
+    for who in "bob", "rita":
+        assert team.refused(who, f"{line} {ARTIFACT}").code == "request.open_exists"
+    assert team.refused("alice", f"{line} {ARTIFACT} --yes").code == "request.open_exists"
+    text = team.run("alice", f"{line} {ARTIFACT}", "yes").text
+    assert ("This cancels your open request" in text, "warning" in text) == (True, False)
+    assert team.summary()[:2] == ["release alice cancelled", "release alice open"]
+
+
+def test_nobody_can_squat_on_a_version(team: EmergencyOrg) -> None:
+    team.push()
+    team.build(b"other")
+    team.paste("rita", team.refused("rita", f"request widget@1.0 {ARTIFACT} --yes"))
+    assert "2 competing requests" in team.refused("bob", APPROVE, exit_code=2).text
+
+
+@pytest.mark.parametrize(
+    ("files", "signers"),
+    [
+        (ARTIFACT, ["bob"]),
+        ("", []),
+        pytest.param(
+            ARTIFACT,
+            [],
+            marks=pytest.mark.policy(regular={"requester_counts": False, "quorum": (need("everyone", 2),)}),
+        ),
+    ],
+)
+def test_request_joins_an_open_request_and_approves_only_as_its_own_request_would(
+    team: EmergencyOrg, files: str, signers: list[Any]
+) -> None:
+    team.push()
+    team.build(GOOD)
+    assert "ci for alice has already requested" in team.run("bob", f"request widget@1.0 {files} --yes").text
+    assert (len(team.ceremony_states()), team.signers()) == (1, signers)
+
+
+def test_approve_without_a_release_never_guesses(team: EmergencyOrg) -> None:
+    assert "No release is waiting" in team.refused("bob", "approve").text
+    team.push()
+    team.refused("bob", "approve --yes", exit_code=2)
+    team.org.submit_request("alice", version="2.0")
+    assert "widget@1.0 and widget@2.0" in team.refused("bob", "approve", exit_code=2).text
+    assert "No release is waiting" in team.refused("rita", "approve").text
+
+
+def test_three_people_who_run_revoke_revoke_the_release_and_each_can_confirm_it(team: EmergencyOrg) -> None:
+    team.org.approve(team.push(), "alice bob carol", ALL)
+    line = "revoke widget@1.0 --reason Malware. --yes"
+    assert "Call bob and carol and ask them to run: quorumseal revoke" in team.run("alice", line).text
+    assert "quorumseal revoke widget@1.0" in team.refused("bob", f"{APPROVE} --yes", exit_code=2).text
+    team.run("bob", line)
+    team.run("carol", line, exit_code=5)
+    assert team.summary()[1:] == ["revoke alice bob carol committed", "revoke bob superseded"]
+    team.run("alice", "list")
+    team.org.cosign_checkpoint("pub")
+    assert "Confirmed." in team.run("bob", "wait --confirmed --timeout 0").text

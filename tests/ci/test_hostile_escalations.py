@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A malicious requester or coordinator gets no signature out of an emergency that its signer did not mean."""
+
+import pytest
+
+from quorumseal.statements.notes import RequestNotes
+from tests.ci.harness.escalation import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.ci.harness.escalation import team as team
+from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, names, need, subject
+
+pytestmark = pytest.mark.slow
+
+
+def test_an_escalation_between_review_and_approve_with_yes_gets_only_the_regular_approval(
+    team: EmergencyOrg,
+) -> None:
+    regular = team.push()
+    team.run("bob", "review widget@1.0")
+    emergency = team.escalate(regular)
+    team.run("bob", f"{APPROVE} --yes")
+    assert team.summary() == ["release bob open", "break-glass open"]
+    assert emergency.digest[7:19] in team.refused("bob", f"{APPROVE} --yes", exit_code=2).text
+    team.run("carol", f"{APPROVE} --yes --request {emergency.digest}")
+    assert team.summary() == ["release bob open", "break-glass carol open"]
+
+
+def test_a_forged_job_request_is_not_taken_over_and_each_person_needs_their_own_copies(
+    team: EmergencyOrg,
+) -> None:
+    team.push(token=b"forged")
+    assert team.refused("alice", ESCALATE).code == "job.token"
+    team.build(GOOD)
+    assert team.refused("alice", ESCALATE).code == "job.token"
+    text = team.run("alice", f"{ESCALATE} {ARTIFACT}", "yes").text
+    assert ("You will sign only the emergency" in text, "that CI requested" in text) == (True, False)
+    (team.directory / ARTIFACT).unlink()
+    assert team.refused("bob", APPROVE).code == "job.token"
+    team.build(GOOD)
+    team.run("bob", f"{APPROVE} {ARTIFACT}", "yes")
+    assert team.summary() == ["release open", "break-glass alice bob open"]
+
+
+def test_request_does_not_report_a_forged_job_request_as_a_success(team: EmergencyOrg) -> None:
+    team.push(token=b"forged")
+    assert team.refused("alice", "request widget@1.0 --yes").code == "job.token"
+
+
+def test_an_emergency_that_the_coordinator_signs_with_the_jobs_key_downloads_nothing(
+    team: EmergencyOrg,
+) -> None:
+    notes = RequestNotes(deadline=team.org.now + DAY, escalates=team.push().digest).to_json()
+    forged = team.force("ci", "break-glass", on_behalf_of="alice", notes=notes)
+    team.run("bob", f"review widget@1.0 --request {forged.digest}")
+    assert "download" not in team.link.calls
+
+
+def test_a_planted_request_is_taken_over_only_with_a_warning_and_never_by_a_script(
+    team: EmergencyOrg,
+) -> None:
+    team.org.submit_request("rita")
+    warning = "These files come from rita, and nothing proves that CI built them."
+    team.refused("alice", f"{ESCALATE} --yes", exit_code=2)
+    assert warning in team.run("alice", ESCALATE, "yes").text
+    assert warning in team.refused("bob", APPROVE, "", exit_code=3).text
+
+
+def test_a_waiver_in_the_regular_request_is_not_approved_along_with_the_emergency(team: EmergencyOrg) -> None:
+    team.org.submit_request("rita", waivers=names("tests"))
+    assert "has a waiver or a lift that the emergency lacks" in team.run("alice", ESCALATE, "yes").text
+    team.run("bob", APPROVE, "yes")
+    assert team.summary() == ["release open", "break-glass alice bob open"]
+
+
+@pytest.mark.policy(emergency={"requester_counts": False})
+def test_the_pusher_cannot_approve_the_escalation_if_the_rule_excludes_requesters(team: EmergencyOrg) -> None:
+    emergency = team.escalate(team.push())
+    assert team.refused("alice", f"{APPROVE} --request {emergency.digest}").code == "decision.not_allowed"
+    team.run("alice", APPROVE, "yes")
+    assert team.summary() == ["release alice open", "break-glass open"]
+
+
+def test_an_emergency_without_a_link_is_a_competing_request_with_a_warning(team: EmergencyOrg) -> None:
+    team.push()
+    unlinked = team.org.submit_request("rita", "break-glass")
+    assert "2 competing requests" in team.refused("bob", APPROVE, exit_code=2).text
+    assert "not-linked" in team.refused("bob", f"{APPROVE} --yes --request {unlinked.digest}").text
+
+
+def test_a_backdated_emergency_is_joined_only_with_a_warning(team: EmergencyOrg) -> None:
+    regular = team.push()
+    team.escalate(regular, signed_at=team.org.now - 3 * DAY + 3 * HOUR)
+    assert "ends-soon" in team.refused("bob", f"{ESCALATE} --yes --request {regular.digest}").text
+
+
+def test_a_colleague_cancels_a_decoy_without_ending_the_emergency(team: EmergencyOrg) -> None:
+    team.escalate(team.push(), "alice")
+    decoy = team.org.submit_request("rita")
+    team.refused("alice", "cancel widget@1.0", exit_code=2)
+    team.run("bob", f"cancel widget@1.0 --yes --request {decoy.digest}", exit_code=5)
+    assert team.summary() == ["release open", "break-glass open", "release bob cancelled"]
+
+
+def test_a_script_cancels_someone_elses_request_only_by_its_id(team: EmergencyOrg) -> None:
+    team.push()
+    team.paste("bob", team.refused("bob", "cancel widget@1.0 --yes", exit_code=2), exit_code=5)
+    assert "was canceled by bob" in team.run("carol", "show widget@1.0").text
+
+
+@pytest.mark.policy(regular={"veto": names("security"), "quorum": (need("everyone", 3),)})
+def test_reject_fails_if_an_emergency_appears_that_it_has_not_rejected(team: EmergencyOrg) -> None:
+    regular = team.push()
+
+    def reveal_emergency() -> str:
+        team.escalate(regular)
+        return "yes"
+
+    team.paste("carol", team.run("carol", REJECT, reveal_emergency, exit_code=3), "yes", exit_code=5)
+    assert team.summary() == ["release carol open", "break-glass carol rejected"]
+
+
+@pytest.mark.policy(regular={"veto": names("security"), "quorum": (need("everyone", 3),)})
+@pytest.mark.parametrize("dropped", [0, 1])
+def test_reject_fails_if_the_coordinator_logs_only_one_of_two_rejections(
+    team: EmergencyOrg, dropped: int
+) -> None:
+    team.escalate(team.push())
+    takes = [team.link.take_now, team.link.take_now]
+    takes[dropped] = lambda envelope: None  # noqa: ARG005
+    team.link.take = lambda envelope: takes.pop(0)(envelope)
+    assert "Do NOT rely on your rejection" in team.run("carol", f"{REJECT} --yes", exit_code=3).text
+
+
+def test_an_earlier_veto_is_not_reported_as_a_success_while_a_new_request_may_be_hidden(
+    team: EmergencyOrg,
+) -> None:
+    team.org.reject(team.push(), "bob", ALL)
+    team.org.cosign_checkpoint("alice pub")
+    assert "Confirmed" not in team.refused("bob", f"{REJECT} --yes").text
+
+
+@pytest.mark.parametrize("options", ["", "--no-approve"])
+def test_a_hold_pauses_the_delivery_even_if_a_thief_cancels_the_request_that_it_joined(
+    team: EmergencyOrg, options: str
+) -> None:
+    team.org.approve(team.push(), "alice bob carol", ALL)
+    decoy = team.org.submit_request("rita", "hold", artifacts=(subject(),))
+    team.run("bob", f"hold widget@1.0 --reason Malware. --yes {options}")
+    team.org.cancel(decoy, "rita")
+    assert "a request to hold or revoke the release is open" in team.run("carol", "show widget@1.0").text
+
+
+def test_a_backdated_hold_does_not_take_the_place_of_a_real_one(team: EmergencyOrg) -> None:
+    team.org.approve(team.push(), "alice bob carol", ALL)
+    decoy = team.org.submit_request("rita", "hold", signed_at=team.org.now - 3 * DAY + 3 * HOUR)
+    team.org.approve(decoy, "rita", ALL, notes=None)
+    assert "has other files or warnings" in team.run("bob", "hold widget@1.0 --reason Malware. --yes").text
+    assert team.summary()[1:] == ["hold rita open", "hold bob open"]
