@@ -37,10 +37,11 @@ def check_target_files(request: Request, settings: PolicySettings | Unreadable, 
 
     Otherwise, a mismatch such as ``1.0-rc.1`` against ``1.0rc1`` would be noticed only after the approval,
     when the version's files can no longer change. For the same reason, files that were already approved are
-    exempt: they must remain ratifiable, and must be reapprovable after a key is revoked.
+    exempt: they must remain ratifiable, and must be reapprovable after a key is revoked. An emergency is
+    exempt too, because a fix for one target must not wait for the others. Its prompt names those targets.
     """
-    if isinstance(settings, Unreadable):
-        return  # ``check_readable`` refuses the release.
+    if isinstance(settings, Unreadable) or request.action.is_temporary:
+        return  # If the settings are unreadable, ``check_readable`` refuses the release.
     for target in settings.targets_for(request):
         for pattern, files in target.matches(request).items():
             if not files and not _was_approved(request, history):

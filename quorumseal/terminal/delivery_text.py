@@ -25,7 +25,7 @@ _TEXTS: Final = {
     DeliveryState.FAILED: (Severity.WARNING, "retrying delivery",
                            "{who} will try again, because the last attempt did not succeed"),
     DeliveryState.PAUSED: (Severity.FACT, "delivery paused", "{who} cannot deliver it now, because {reason}"),
-    DeliveryState.PENDING: (Severity.WAITING, "delivery pending", "{who} will deliver it"),
+    DeliveryState.PENDING: (Severity.WAITING, "delivery pending", "{who} has not reported an attempt yet"),
     DeliveryState.DELIVERING: (Severity.WAITING, "delivery pending", "{who} reports that it has started"),
     DeliveryState.WITHDRAWN: (Severity.CLAIM, "reported withdrawn", "{who} reported its withdrawal on {at}"),
     DeliveryState.DELIVERED: (Severity.CLAIM, "reported delivered", "{who} reported its delivery on {at}"),
@@ -36,17 +36,17 @@ _TEXTS: Final = {
 
 
 def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
-    """Return the severity of a delivery, and a clause such as ``publisher will deliver it``."""
+    """Return the severity of a delivery, and a clause such as ``publisher will try again``."""
     severity, _, text = _TEXTS[delivery.state]
     reason = REASONS[delivery.reason][1] if delivery.reason else ""
     text = text.format(who=delivery.publisher, reason=reason, at=time_text(delivery.at))
-    if delivery.reason is DeliveryReason.WITNESS:
-        text += " after a witness cosigns the log"
+    if delivery.state is DeliveryState.PENDING and reason:
+        text += f", because {reason}"
     return Severity.WARNING if delivery.reason is DeliveryReason.ATTEMPTS else severity, text
 
 
 def delivery_line(delivery: DeliveryRecord) -> str:
-    """Return a line such as ``index (pypi:widget): publisher will deliver it.``."""
+    """Return a line such as ``index (pypi:widget): publisher reports that it has started.``."""
     location = f" ({delivery.location})" if delivery.location else ""
     return f"{delivery.target}{location}: {describe_delivery(delivery)[1]}."
 

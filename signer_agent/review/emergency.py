@@ -184,7 +184,8 @@ def _find_warnings(
             publish = f'until an approver runs "quorumseal publish {release.argument}"'
             yield f"It will NOT be published to {place} {publish}, because {_NEEDS_GO_AHEAD[reason]}."
         elif reason and reason is not DeliveryReason.WITNESS:
-            yield f"It will NOT be published to {place} {until_ratified}, because {REASONS[reason][1]}."
+            until = f" {until_ratified}" if reason is DeliveryReason.BREAK_GLASS else ""
+            yield f"It will NOT be published to {place}{until}, because {REASONS[reason][1]}."
     if DeliveryReason.WITNESS in predicted.values():
         wait = f'keep "quorumseal wait {release.argument}" running until the veto window has ended'
         yield f"It will NOT be published while every witness's computer is off, so {wait}."

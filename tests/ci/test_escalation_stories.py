@@ -313,3 +313,10 @@ def test_three_people_who_run_revoke_revoke_the_release_and_each_can_confirm_it(
     team.run("alice", "list")
     team.org.cosign_checkpoint("pub")
     assert "Confirmed." in team.run("bob", "wait --confirmed --timeout 0").text
+
+
+def test_an_emergency_that_lacks_a_targets_file_says_that_it_will_not_go_there(team: EmergencyOrg) -> None:
+    team.build(GOOD, "other.zip")
+    text = team.run("alice", f"{ESCALATE} other.zip", "yes").text
+    assert "NOT be published to index (pypi:widget), because the release lacks a file" in text
+    assert team.summary() == ["break-glass alice open"]

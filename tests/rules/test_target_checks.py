@@ -104,7 +104,7 @@ def test_every_pattern_must_match_a_file(target: Target, version: str, files: st
     ("target", "action", "expected"),
     [
         (WHEELS, "break-glass", OK),
-        (replace(WHEELS, break_glass=True), "break-glass", "request.target_files"),
+        (replace(WHEELS, break_glass=True), "break-glass", OK),
         (replace(WHEELS, break_glass=True), "hold", OK),
         (WHEELS, "revoke", OK),
         (replace(WHEELS, product="gadget"), "release", OK),

@@ -21,8 +21,8 @@ def test_the_screen_after_the_last_approval_says_who_will_deliver_where() -> Non
     org.release()
     assert render(lambda screen: draw_next_steps(screen, org.record(), CAROL)).strip() == dedent("""\
         Deliveries
-          ○ index  pub will deliver it
-          ○ site   deployer will deliver it
+          ○ index  pub has not reported an attempt yet
+          ○ site   deployer has not reported an attempt yet
 
         To download the bundle:  quorumseal fetch widget@1.0
         To check on the delivery:  quorumseal show widget@1.0""")

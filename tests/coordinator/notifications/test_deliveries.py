@@ -28,7 +28,10 @@ def approved(action: str = "release", **changes: Any) -> tuple[InMemoryOrg, Noti
 
 def test_the_requester_is_notified_of_a_planned_delivery_and_once_of_its_completion() -> None:
     org, notifier, request = approved(location="pypi:widget")
-    assert "index (pypi:widget): pub will deliver it." in notifier.message("rita").notification.paragraphs[0]
+    assert (
+        "index (pypi:widget): pub has not reported an attempt yet."
+        in notifier.message("rita").notification.paragraphs[0]
+    )
     report(org, request, "started failed started")
     assert notifier.dispatch(MINUTE) == {}
     report(org, request, "delivered")
