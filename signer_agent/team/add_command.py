@@ -15,7 +15,12 @@ from quorumseal.replay.log_state import LogState
 from signer_agent.organization.edit_command import propose
 from signer_agent.startup import open_agent
 from signer_agent.team import arguments
-from signer_agent.team.invitations import InvitationOptions, add_invitation_option, await_enrollments
+from signer_agent.team.invitations import (
+    InvitationOptions,
+    add_invitation_option,
+    await_enrollments,
+    check_may_invite,
+)
 
 ABOUT = """\
 Invite a new signer, wait until they have joined, and propose to add them. The
@@ -49,7 +54,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     name = options.name
     with open_agent(options, waits_seconds=inf if options.is_interactive else 0) as agent:
-        arguments.read_config_to_change(agent)
+        check_may_invite(agent)
         config = _add(agent.state, options, {})
         hosts = {job.host for job in config.settings.jobs or () if name in config.people}
         numbers = arguments.choose_accounts(config, name, options, asks_for=hosts)

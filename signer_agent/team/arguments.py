@@ -56,10 +56,9 @@ def read_roles(text: str) -> frozenset[str]:
 
 
 def read_config_to_change(agent: Agent) -> PolicyConfig:
-    """Return the active policy's configuration, or fail before any prompt if the user is no administrator."""
+    """Return the active policy's configuration, or fail before any prompt if the user cannot change it."""
     state = agent.sync_if_possible()
-    if agent.settings.name not in state.root.persons:
-        proposals.check_may_propose(agent)
+    proposals.check_may_propose(agent)
     return policy_config_of(state.root, state.policy)
 
 

@@ -39,6 +39,12 @@ def add_invitation_option(parser: ArgumentParser) -> None:
     parser.add_argument("--new-invitation", action="store_true", help="replace an invitation that was lost")
 
 
+def check_may_invite(agent: Agent) -> None:
+    """Fail before any prompt unless the user is an administrator. Inviting does not need an offline key."""
+    if agent.settings.name not in agent.sync_if_possible().root.persons:
+        proposals.check_may_propose(agent)
+
+
 def find_enrollments(agent: Agent, pending: PendingPolicyChanges, name: str) -> list[Enrollment]:
     """Return the enrollments of signing keys that someone has made with an invitation for this name."""
     named = (found for found in proposals.open_enrollments(pending, agent.state) if found.name == name)

@@ -15,6 +15,7 @@ from signer_agent.team.invitations import (
     InvitationOptions,
     add_invitation_option,
     await_enrollments,
+    check_may_invite,
     find_enrollments,
 )
 
@@ -43,7 +44,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     name = options.name
     with open_agent(options, waits_seconds=inf if options.is_interactive else 0) as agent:
-        arguments.read_config_to_change(agent)
+        check_may_invite(agent)
         pending = (
             [] if options.new_invitation else find_enrollments(agent, agent.transport.get_pending(), name)
         )

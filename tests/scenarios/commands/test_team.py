@@ -157,3 +157,36 @@ def test_a_team_of_three_must_type_no_spare_to_start_without_one_person(team: Pr
     team.sign_proposal("alice")
     team.release("1.0", approvers="bob dave")
     assert team.state("1.0") == "approved"
+
+
+def test_the_ci_job_keeps_an_account_or_everyone_is_warned(team: ProcessOrg) -> None:
+    people = {"alice": "engineering", "bob": "security", "carol": "security", "dan": "security"}
+    team.create_organization(people, options="--job github.com/acme/widget=1 --account dan=7")
+    adding = RunningExample(team, "alice", Example("quorumseal team add eve"))
+    answer(adding, "skip: ", "eve")
+    eventually(lambda: "not a user name" in adding.printed)
+    answer(adding, "skip: ", "8")
+    eventually(lambda: "quorumseal team add eve --account github.com=8" in adding.printed)
+
+    removing = RunningExample(team, "alice", Example("quorumseal team remove dan"))
+    for prompt, line in ("without one: ", "bob"), ("skip: ", "9"), ("cancel: ", ""):
+        answer(removing, prompt, line)
+    warning, shown = "No one can start the CI job for widget", " ".join(removing.finish(exit_code=3).split())
+    assert ("Add a trusted CI account: bob" in shown, warning in shown) == (True, False)
+
+    assert warning in team.run("alice", "team remove dan --yes").text
+    assert warning in team.sign_proposal("bob").text
+    team.sign_proposal("carol")
+    assert warning in team.run("bob", "doctor", exit_code=None).text
+    assert team.run("bob", "team roles bob security --account other.example=9 --yes", exit_code=2).code
+    team.run("bob", "team roles bob security --account 9 --yes")
+    team.sign_proposal("alice")
+    assert warning not in team.run("bob", "doctor", exit_code=None).text
+
+
+def test_a_blocked_key_that_does_not_count_is_not_reported_as_having_signed(team: ProcessOrg) -> None:
+    team.create_organization().run("alice", "key block carol --yes")
+    reply = join(team, "carol-new", team.run("bob", "key block carol --yes --json").json["invitation"])
+    name = team.run("alice", f"team reset carol --key {reply} --yes --json").json["proposal"]
+    refused = team.run("carol", f"policy sign {name} --key {reply} --yes", exit_code=3)
+    assert "Nothing was signed, because your key is blocked" in refused.text
