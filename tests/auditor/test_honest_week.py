@@ -64,9 +64,8 @@ def play_week(people: CliOrg) -> None:
     org.approve(people.ceremony_states("1.2")[-1].request, "bob/phone", notes=notes)
 
     request(people, "1.3", "--reason 'Logins fail.' --ticket INC-7", "break-glass")
-    approve(people, "1.3")
+    approve(people, "1.3", f"--request {people.ceremony_states('1.3')[-1].request.digest}")
     people.run("rita", "report widget@1.3 --reason 'A certificate expired.' --yes")
-    people.run("rita", "request widget@1.3 --yes")
     approve(people, "1.3")
 
     before_theft = org.state.witness_state.head
@@ -124,9 +123,9 @@ def test_an_honest_week_has_four_exceptions_in_the_audit_and_on_the_dashboard(pe
         assert "CHG-1" in pages.get("/releases/widget/1.0").text
     for text in (
         "The coordinator reports 4 exceptions",
-        "Break-glass releases 1",
-        "Waivers and lifts 1",
-        "Relaxed controls and recovery logs 1",
+        "Break-glass requests 1",
+        "Waivers 1",
+        "Relaxed controls 1",
         "Lost or stolen keys 1",
         "Routine policy changes 5",
     ):

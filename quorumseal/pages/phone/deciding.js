@@ -44,11 +44,11 @@ function showRequest(task) {
   // The reason for a regular release comes after the findings, so that a reassuring note cannot distract from a warning.
   const isUrgent = request.action != 'release', summary = summarize(reason)
   const ticket = typeof request.notes?.ticket == 'string' ? summarize(request.notes.ticket) : ''
-  const context = [...drawNote(summary), ...ticket ? [element('h2', '', `Ticket given by ${request.signer}`), quoted(ticket, 'code')] : []]
+  const context = [...drawNote(reason == task.emergency?.reason ? '' : summary), ...ticket ? [element('h2', '', `Ticket given by ${request.signer}`), quoted(ticket, 'code')] : []]
   const isShortened = Array.from(reason ?? '').length > MAX_SUMMARY_CHARS
   const more = [folded.length && countOf(folded.length, 'more finding'), isShortened && 'Full reason', 'Files and full request']
   showScreen(`${VERBS[request.action]} ${releaseOf(task)}${request.action == 'break-glass' ? '' : '?'}`,
-    subtitle(reported.until ? `${requester} · open until ${formatTime(reported.until)}` : requester),
+    subtitle(reported.until && !task.emergency ? `${requester} · open until ${formatTime(reported.until)}` : requester),
     ...isUrgent ? context : [], ...drawTwin(task), ...drawVerdicts(task, warnings), ...drawEmergency(task), ...drawTargets(task),
     ...reported.ratifies ? [subtitle('The coordinator reports that this request ratifies a break-glass release, which makes it a regular release.')] : [],
     ...drawFindings(shown.filter(finding => !folded.includes(finding) && !isDisclaimer(finding))),
