@@ -40,11 +40,14 @@ def ask(prompt: str) -> str:
         reason = "Cannot prompt for confirmation because standard input is not a terminal. Nothing was signed"
         raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
     discard_pending_input()
-    # The terminal would break a long prompt in the middle of a word. Four columns are left for the answer.
-    lines = wrap(prompt.rstrip(), detect_output_style(sys.stderr, os.environ).width - 4)
-    sys.stderr.write("\n".join(lines) + " ")
+    sys.stderr.write(_wrapped(prompt))
     sys.stderr.flush()
     return sys.stdin.readline().strip()
+
+
+def _wrapped(prompt: str) -> str:
+    """Wrap a prompt, which the terminal would break inside a word. Four columns are left for the answer."""
+    return "\n".join(wrap(prompt.rstrip(), detect_output_style(sys.stderr, os.environ).width - 4)) + " "
 
 
 def is_confirmed(
@@ -108,5 +111,5 @@ def read_passphrase(file: str | None, prompt: str) -> bytes:
 
     with suppress(EOFError):
         # Windows reports a character such as an emoji as two UTF-16 surrogates, which must be joined.
-        return getpass(prompt).encode("utf-16", "surrogatepass").decode("utf-16").encode()
+        return getpass(_wrapped(prompt)).encode("utf-16", "surrogatepass").decode("utf-16").encode()
     raise declined()

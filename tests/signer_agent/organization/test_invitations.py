@@ -1,22 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """Invitations, replies, and failed attempts to join, with real processes and a real coordinator."""
 
+import re
+import signal
 from pathlib import Path
 
 import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.rpc.invitations import read_invitation
+from tests.docs.guide import Example, RunningExample
 from tests.harness.process_org import NEW_KEY, OPERATOR, ProcessOrg, open_process_org
+from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
 
-def invite(team: ProcessOrg, name: str, by: str = "alice") -> str:
-    """Return an invitation with the name and the verification code of the member ``by``."""
-    invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
-    code = team.run(by, "policy show --json").json["code"]
-    return f"{invitation}/{by}/{code.replace(': ', ':').replace(' ', '-')}"
+def invite(team: ProcessOrg, command: str) -> str:
+    return str(team.run("alice", f"team {command} --yes --json", exit_code=5).json["invitation"])
 
 
 def files_of(team: ProcessOrg, name: str) -> dict[str, bytes]:
@@ -55,7 +56,7 @@ def test_invitations_from_elsewhere_are_explained_and_change_nothing(
 
 
 def test_a_newcomer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "dave")
+    line = invite(team.create_organization(), "add dave security")
     assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
     false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"
     assert team.run("dave", f"join {false}", exit_code=3).code == "join.code"
@@ -66,7 +67,7 @@ def test_a_newcomer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(te
 
 
 def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "dave")
+    line = invite(team.create_organization(), "add dave security")
     team.run("alice", "policy edit --add-product gadget --yes")
     team.sign_proposal("bob")
     shown = team.run("dave", f"join {line} {NEW_KEY}", exit_code=2).text
@@ -74,7 +75,7 @@ def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg
 
 
 def test_a_refused_reset_changes_nothing(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "bob")
+    line = invite(team.create_organization(), "reset bob")
     team.run("bob", "list")
     before, taken = files_of(team, "bob"), team.computer("alice") / ".quorumseal/signing.key"
     assert team.run("bob", f"join {line} --key {taken} --yes", exit_code=3).code == "key.taken"
@@ -86,7 +87,7 @@ def test_a_refused_reset_changes_nothing(team: ProcessOrg) -> None:
 
 
 def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "bob")
+    line = invite(team.create_organization(), "reset bob")
     old = team.run("bob", "join --json").json
     new = team.run("bob", f"join {line} {NEW_KEY} --yes --json").json
     assert (new["agent_key"], new["reply"].split("/")[1]) == (old["agent_key"], new["key"])
@@ -100,14 +101,35 @@ def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: Proc
     assert team.run("bob", "join --json").json["reply"] is None
 
 
+def test_an_administrator_whose_key_is_unusable_gets_a_new_one_at_the_prompts(team: ProcessOrg) -> None:
+    line = invite(team.create_organization(), "reset bob")
+    (team.computer("bob") / ".quorumseal/signing.key").unlink()
+    assert "quorumseal join -" in team.run("carol", "join").text
+    screen = f"Enter your invitation: {line}\n[...]does not list your new key yet"
+    joined = RunningExample(team, "bob", Example("quorumseal join - --no-passphrase", screen)).finish()
+    [reply] = re.findall(r"bob/\S+", joined)
+    answers = f"Call bob, and paste the line that they send you: {reply}\n[...]\n"
+    answers += 'Type "yes" to sign, or press Enter to cancel: yes'
+    for name, command in ("alice", "team reset bob"), ("carol", "policy sign"):
+        RunningExample(team, name, Example(f"quorumseal {command}", answers)).finish()
+    team.release("1.0")
+    assert team.state("1.0") == "approved"
+
+
 def test_the_setup_continues_without_someone_who_is_away(team: ProcessOrg) -> None:
     people = " ".join(f"--signer {name}=engineering" for name in ("alice", "bob", "carol", "dave"))
     place = f"--address {team.address} --listen {team.address}"
     lines = team.run(OPERATOR, f"coordinator init acme --product widget {people} {place} --json").json
     present = {name: line for name, line in lines["invitations"].items() if name != "alice"}
     team.serve()
-    for name, line in present.items():
-        waiting = team.run(name, f"join {line} {NEW_KEY} --yes --no-wait").text
+    bob = RunningExample(team, "bob", Example(f"quorumseal join {present['bob']} {NEW_KEY}"))
+    eventually(lambda: bob.printed.endswith("invite NAME --withdraw\n"))
+    before = bob.printed
+    team.run("carol", f"join {present['carol']} {NEW_KEY} --yes --no-wait")
+    eventually(lambda: bob.printed == f"{before}○ Waiting for alice and dave to join.\n")
+    bob.process.send_signal(signal.SIGINT)
+    assert bob.finish(exit_code=130).endswith("join.\n\n✗ Interrupted.\n")
+    waiting = team.run("dave", f"join {present['dave']} {NEW_KEY} --yes --no-wait").text
     assert "acme is waiting for alice to join." in waiting
     assert "quorumseal coordinator invite alice --withdraw" in waiting
     team.run(OPERATOR, "coordinator invite alice --withdraw")
