@@ -9,7 +9,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason, ceremonies_of
-from quorumseal.replay.escalation import find_regular
+from quorumseal.replay.escalation import find_partner, find_regular
 from quorumseal.rules.approval_renewal import find_interrupted, find_predecessors, is_resumable, who_can_renew
 from quorumseal.rules.break_glass import reports_due
 from quorumseal.rules.delivery import DeliveryReason, predict_emergency
@@ -383,3 +383,28 @@ def test_a_stopped_regular_request_never_leaves_an_emergency_that_is_open_or_due
         if first is EndReason.CANCELED or stopped.vetoed_by:
             assert second is not None
             assert second is not EndReason.COMMITTED or status(org, emergency) == "skipped called-off"
+
+
+def test_an_emergencys_partner_is_its_regular_request_or_else_a_later_one_for_the_same_files() -> None:
+    def partner_of(request: Request) -> Request | None:
+        found = find_partner(org.ceremony_state_of(request), ceremonies_of(org.store, "widget", "1.0"))
+        return found and found.request
+
+    org = team()
+    regular = org.submit_request("ci", on_behalf_of="alice")
+    org.wait(3 * DAY - HOUR)
+    emergency = org.submit_request("alice", "break-glass", notes=link(org, regular))
+    assert (partner_of(emergency), partner_of(org.submit_request("bob", "break-glass"))) == (regular, None)
+    org.wait(HOUR)
+    org.submit_request("bob", artifacts=(subject(content=b"other"),))
+    assert partner_of(emergency) == regular
+    later = org.submit_request("carol")
+    assert partner_of(emergency) == later
+
+
+def test_only_one_of_two_emergencies_whose_veto_windows_have_ended_is_committed() -> None:
+    org = team()
+    _, first = pair(org, approvers="alice bob")
+    second = org.approve(org.submit_request("bob", "break-glass", notes=first.notes), "alice bob", ALL)
+    org.wait(WINDOW)
+    assert ends(org, first, second) == (EndReason.COMMITTED, EndReason.SUPERSEDED)
