@@ -54,6 +54,10 @@ import signer_agent.requests.revoke_command
 import signer_agent.service.doctor_checks
 import signer_agent.service.run_command
 import signer_agent.service.token_command
+import signer_agent.team.add_command
+import signer_agent.team.remove_command
+import signer_agent.team.reset_command
+import signer_agent.team.roles_command
 from quorumseal.cli.command_table import COMMANDS, CommandModule, load_command, load_doctor_checks
 from quorumseal.cli.doctor_results import DoctorChecks
 
@@ -113,6 +117,10 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(signer_agent.requests.revoke_command),
         command(signer_agent.service.run_command),
         command(signer_agent.service.token_command),
+        command(signer_agent.team.add_command),
+        command(signer_agent.team.remove_command),
+        command(signer_agent.team.reset_command),
+        command(signer_agent.team.roles_command),
     }
     assert modules == {load_command(name) for name in COMMANDS}
 

@@ -70,6 +70,7 @@ def test_each_command_has_help_within_80_columns_and_reports_usage_errors_as_jso
         ("lsit", '"quorumseal list"'),
         ("polcy show", '"quorumseal policy"'),
         ("init", '"quorumseal coordinator init"'),
+        ("remove", '"quorumseal team remove"'),  # It must never suggest "revoke", which is spelled similarly.
         ("audit ask", '"quorumseal audit query"'),
         ("release-key hand-on", '"quorumseal release-key reshare"'),
         ("verify x --allow-drill", "--allow-demo"),
@@ -91,7 +92,7 @@ def test_an_unknown_name_is_an_error_that_suggests_the_right_one(
 @pytest.mark.parametrize(
     "line",
     [
-        *("remove", "disapprove", "unhold", "sign", "release", "key unblock", "coordinator start"),
+        *("disapprove", "unhold", "sign", "release", "key unblock", "coordinator start"),
         *("coordinator restart", "verify x --why y", "verify x --online", "verify x --allow"),
         *("key rotate --passphrase", "join --wait", "request --approve", "approve --no-download"),
     ],

@@ -14,6 +14,7 @@ from quorumseal.rules.proposals import (
     Enrollment,
     awaited_signers,
     build_signed_policy,
+    can_add_signature,
     check_valid_successor,
     merge_proposals,
     open_enrollment,
@@ -326,3 +327,17 @@ def test_a_members_hybrid_signature_is_kept_instead_of_their_classical_one(order
     for label in order.split():
         proposal = sign_proposal(proposal, secret(label), org.state)
     assert [signature.keyid for signature in proposal.policy_signatures] == [key("alice/hybrid/2").id]
+
+
+def test_a_key_adds_a_signature_only_if_it_counts_and_its_owner_has_not_signed() -> None:
+    org = InMemoryOrg()
+    signers = tuple(signer("carol/2", "security") if old.name == "carol" else old for old in POLICY.signers)
+    proposal = org.propose("alice", signers=signers)
+
+    def useful() -> list[str]:
+        labels = "alice", "bob", "carol", "dan"
+        return [label for label in labels if can_add_signature(proposal, key(label).id, org.state)]
+
+    assert useful() == ["bob", "carol"]
+    org.block("carol", "dan rita")
+    assert useful() == ["bob"]
