@@ -31,7 +31,7 @@ def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_comm
     names = [subject.name for subject in people.ceremony_states()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
     shown = people.run("alice", "approve widget@1.0 --yes").text
-    for part in ("a release of 1 image", address, "widget, linux/arm64", "User: 1000"):
+    for part in (f"Images │ {address}", "widget, linux/arm64", "User: 1000"):
         assert part in shown
     people.run("carol", "approve widget@1.0 --yes")
     people.org.cosign_checkpoint()

@@ -71,7 +71,7 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
     measure("last approve", "carol", f"approve widget@{version} --yes")
     for number, action in enumerate(("hold", "revoke")):
         measure(action, "rita", f"{action} widget@{year}.{number} --reason Broken. --yes")
-        measure(f"review {action}", "alice", f"approve widget@{year}.{number} --yes")
+        measure(f"review {action}", "alice", f"{action} widget@{year}.{number} --reason Broken. --yes")
     measure("policy show", "alice", "policy show --json")
     measure("policy keys", "alice", "policy show --keys")
     measure("reapprove", "alice", "request --reapprove --yes")

@@ -18,7 +18,7 @@ PAST_ITS_END: Final = timedelta(days=3, hours=1)
 def break_glass(team: ProcessOrg, version: str) -> None:
     line = f"break-glass widget@{version} {team.build(version)} --reason 'Logins fail.' --yes"
     team.run("alice", line)
-    assert "unless someone vetoes it" in team.run("bob", line).text
+    assert "If no one vetoes it" in team.run("bob", line).text
 
 
 def test_a_break_glass_release_is_published_unless_vetoed_and_expires_unless_ratified(
@@ -56,7 +56,7 @@ def test_a_ratified_break_glass_release_verifies_as_fully_approved(team: Process
     break_glass(team.create_organization(), "1.0")
     skip_time(team, PAST_THE_WINDOW)
     owed = team.run("alice", "wait widget@1.0 --json", exit_code=6).json["record"]["next_steps"]
-    assert {step["action"] for step in owed} == {"report", "ratify"}
+    assert {step["action"] for step in owed} == {"report", "decide"}
     team.publish("widget@1.0")
 
     team.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")

@@ -108,8 +108,8 @@ def test_a_new_log_does_not_reset_the_break_glass_quota(people: CliOrg) -> None:
     for version in ("0.1", "0.2", "0.3"):
         people.org.release(version, "break-glass")
     people.link.start_planned_log()
-    people.force(action="break-glass")
-    assert people.refused("carol", f"approve widget@1.0 {ARTIFACT} --yes").code == "break_glass.quota"
+    line = f"approve widget@1.0 {ARTIFACT} --request {people.force(action='break-glass').digest} --yes"
+    assert people.refused("carol", line).code == "break_glass.quota"
 
 
 @pytest.mark.policy(
