@@ -10,8 +10,8 @@ Every history ends with a split view, and with the recovery from it.
 * ``model`` records what really happened. It imports nothing from the product and never reads the log, whose
   dates attackers can choose.
 * ``organization`` runs commands for members, and carries out the documented procedures.
-* ``events``, ``restores``, and ``deliveries`` define what can happen. ``forgeries`` sends what no honest
-  agent would sign, and ``signing_host`` carries messages to the signing host.
+* ``events``, ``restores``, ``deliveries``, and ``escalations`` define what can happen. ``forgeries`` sends
+  what no honest agent would sign, and ``signing_host`` carries messages to the signing host.
 * ``split_views`` has a ``hostile_coordinator`` act against a stop, and ``discards`` recovers from that.
 * ``consumers`` compares the answers of ``verify`` with the model.
 * ``explorer`` chooses the events, and reports a failure with its seed and history.

@@ -88,6 +88,11 @@ def check_targets(organization: RecoveryScenario) -> None:
     for target in model.targets:
         approved = [release for release in model.releases if target in release.targets]
         versions = [release.version for release in approved if release.expectation is not Expectation.REVOKED]
+        versions += [
+            version
+            for version, targets in model.delivered_emergencies.items()
+            if target in targets and version not in [release.version for release in approved]
+        ]
         # Whoever approved a contested version saw the target, even if the recovery has discarded that.
         if model.contested_version not in [None, *(release.version for release in model.releases)]:
             versions.append(str(model.contested_version))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The events of a history, except for restores and deliveries. ``explorer`` says when each can happen."""
+"""The events of a history, except for restores, deliveries, and escalations."""
 
 import shutil
 import time
@@ -7,7 +7,16 @@ from datetime import UTC, datetime, timedelta
 
 from tests.recovery import forgeries
 from tests.recovery.invariants import Invariant
-from tests.recovery.model import ROLES, Commit, Expectation, Member, ReviewedRequest, Theft, list_names
+from tests.recovery.model import (
+    ROLES,
+    ROOT_THRESHOLD,
+    Commit,
+    Expectation,
+    Member,
+    ReviewedRequest,
+    Theft,
+    list_names,
+)
 from tests.recovery.organization import RecoveryScenario
 
 # Releases and revocations.
@@ -73,6 +82,10 @@ def amend_policy(organization: RecoveryScenario) -> None:
     request = model.unfinished_request
     if request and request.policy_number == model.policy_number:
         organization.story.reach("policy change that interrupts a request")
+    change_roles(organization)
+
+
+def change_roles(organization: RecoveryScenario) -> None:
     organization.tell("The root amends the policy.")
     organization.change_policy(f"team roles alice {ROLES[0]},team-{next(organization.numbers)}")
 
@@ -90,6 +103,25 @@ def rotate_key(organization: RecoveryScenario) -> None:
     rotated = organization.run(member, "key rotate --no-passphrase --yes")
     organization.change_policy(f"policy sign --key {rotated.reply}")
     member.rotations += 1
+
+
+def lose_passphrase(organization: RecoveryScenario) -> None:
+    """A member gets new keys with ``team reset``, and keeps the laptop and its replica."""
+    model = organization.model
+    member = organization.story.choice(members_who_can_be_reset(organization))
+    organization.tell(f"{member.name} loses the passphrase.", "lost passphrase")
+    others = [other for other in model.available_root if other is not member]
+    root_quorum, command = organization.story.sample(others, ROOT_THRESHOLD), f"team reset {member.name}"
+    invitation = organization.attempt(root_quorum[0], f"{command} --yes --json").json["invitation"]
+    key = organization.join(member, invitation)
+    organization.change_policy(f"{command} --key {member.name}/{key}", root_quorum)
+    member.rotations += 1
+
+
+def members_who_can_be_reset(organization: RecoveryScenario) -> list[Member]:
+    """Return the members without whom the root still has a quorum."""
+    model = organization.model
+    return [member for member in model.available if len({*model.available_root} - {member}) >= ROOT_THRESHOLD]
 
 
 def remove_member(organization: RecoveryScenario) -> None:

@@ -7,14 +7,16 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from tests.recovery import deliveries, discards, events, restores, split_views
+from tests.recovery import deliveries, discards, escalations, events, restores, split_views
 from tests.recovery.consumers import check_consumers
 from tests.recovery.machines import open_machines
 from tests.recovery.model import ROOT_THRESHOLD
 from tests.recovery.organization import RecoveryScenario
 from tests.simulation.scenario import RandomScenario
 
-_EVENT_COUNTS: Final = {0: (10, 2), 50: (2, 10), 100: (0, 2)}
+_FIRST_EMERGENCY_SEED: Final = 300
+"""From this seed on, an emergency follows each random event if possible, and members lose passphrases."""
+_EVENT_COUNTS: Final = {0: (10, 2), 50: (2, 10), 100: (0, 2), _FIRST_EMERGENCY_SEED: (1, 3)}
 """For the seeds from each number on, how many random events precede and follow the publisher's arrival."""
 
 Event = Callable[[RecoveryScenario], None]
@@ -66,6 +68,8 @@ def _play_random_events(organization: RecoveryScenario, count: int) -> None:
     for _ in range(count):
         weights = _weigh_possible_events(organization)
         _play_event(organization, *organization.story.choices([*weights], [*weights.values()]))
+        if organization.story.number >= _FIRST_EMERGENCY_SEED and escalations.can_escalate(organization):
+            _play_event(organization, escalations.escalate)
     # Every incident is brought to its end, because most promises are about the time after the recovery.
     if organization.model.absent:
         _play_event(organization, restores.return_from_vacation)
@@ -92,6 +96,7 @@ def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
         theft is not None
         and sum(member is not theft.victim for member in model.available_root) >= ROOT_THRESHOLD
     )
+    can_reset = organization.story.number >= _FIRST_EMERGENCY_SEED and can_change_policy and theft is None
     is_interrupted = request is not None and request.policy_number < model.policy_number
     can_resume = request is not None and is_interrupted and events.can_continue(organization, request)
 
@@ -107,6 +112,7 @@ def _weigh_possible_events(organization: RecoveryScenario) -> dict[Event, int]:
         (events.resume_request, 8, can_release and can_resume),
         (events.amend_policy, 3, can_change_policy),
         (events.rotate_key, 4 if theft else 1, can_change_policy),
+        (events.lose_passphrase, 6, can_reset and events.members_who_can_be_reset(organization)),
         (events.remove_member, 1, can_change_policy and model.dispensable),
         (events.add_member, 3, can_change_policy and len(model.members) < 6),
         (events.collude, 2, can_change_policy and len(model.dispensable) >= 2),

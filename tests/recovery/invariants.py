@@ -51,6 +51,14 @@ class Invariant(Enum):
     DELIVERIES_FOLLOW_APPROVALS = (
         "A target has no revoked release, and no release whose approvers did not see that target."
     )
+    EMERGENCIES_ARE_LIMITED = (
+        "An emergency gets no bundle and no delivery during its veto window, and then verifies only with"
+        " --allow-break-glass."
+    )
+    CALLED_OFF_EMERGENCIES_STOP = (
+        "Once its regular request is vetoed or canceled, or that request's key is blocked, an emergency gets"
+        " no commit, and no publisher with that log starts to deliver it."
+    )
 
     def check(self, holds: bool, violation: str) -> None:
         if not holds:

@@ -51,13 +51,14 @@ class Expectation(Enum):
 
 @dataclass(eq=False)
 class Commit:
-    """A release or a revocation that reached its quorum."""
+    """A release, a revocation, or an emergency that reached its quorum."""
 
     version: str
     signers: list[Member]
     """The last signer's laptop is also the witness, because it cosigns before its command ends."""
     policy_number: int
     is_release: bool = True
+    """Whether it is a regular release."""
     expectation: Expectation = Expectation.VALID
     targets: tuple[str, ...] = ()
     """The targets that the policy had when the signers approved."""
@@ -126,6 +127,9 @@ class Model:
     targets: tuple[str, ...] = ()
     checked_commits: int = 0
     """The number of commits that existed when the targets were last checked."""
+    emergency_versions: list[str] = field(default_factory=list)
+    delivered_emergencies: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """The targets of each version that was delivered as an emergency, before anybody called it off."""
     witnesses: list[Member] = field(default_factory=list)
     """The witnesses that the policy names. If there are none, every member is a witness."""
     contested_version: str | None = None

@@ -26,12 +26,20 @@ organization = "acme"
 [root]
 members = {root}
 threshold = {threshold}
+[settings]
+break_glass_per_quarter = 10
 [witnesses]
 threshold = 1
 [[rule]]
 action = "release"
 products = ["widget"]
 quorum = {{ engineering = 1, security = 1, release = 1 }}
+requester_counts = true
+veto = ["security"]
+[[rule]]
+action = "break-glass"
+products = ["widget"]
+quorum = {{ everyone = 2 }}
 requester_counts = true
 veto = ["security"]
 [[rule]]
@@ -252,11 +260,11 @@ class RecoveryScenario:
         If ``old`` is empty, ``new`` is appended. ``machine`` is added as a machine signer.
         """
         text = self.run(who, "policy show --toml").out
-        assert not old or text.count(old) == 1, text
+        assert old in text, text
         if machine:
             text = text.replace("\n[machines]\n", f'\n[machines]\n{machine.name} = ["{machine.role}"]\n')
         laptop = self.machines.directory(who.laptop if isinstance(who, Member) else who)
-        (laptop / "policy.toml").write_text(text.replace(old, new) if old else f"{text}\n{new}")
+        (laptop / "policy.toml").write_text(text.replace(old, new, 1) if old else f"{text}\n{new}")
         return "policy.toml"
 
     def check_policy_adopted(self, member: Member) -> None:

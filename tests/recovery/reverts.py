@@ -25,7 +25,7 @@ from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.stops import StopTracker
-from quorumseal.rules import approval_renewal, delivery
+from quorumseal.rules import approval_renewal, break_glass, delivery
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from signer_agent.home.home import AgentHome
@@ -152,6 +152,16 @@ def deliver_to_later_targets(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(delivery, "is_approved_for", lambda *_: True)
 
 
+def skip_the_veto_window(patch: pytest.MonkeyPatch) -> None:
+    """An emergency takes effect as soon as it has its quorum. No version had this design."""
+    patch.setattr(break_glass, "who_could_veto", lambda *_: ())
+
+
+def deliver_called_off_emergencies(patch: pytest.MonkeyPatch) -> None:
+    """The publisher delivers a committed emergency, whatever has happened to its regular request."""
+    patch.setattr(delivery, "is_called_off", lambda *_: False)
+
+
 REVERTS: Final[dict[str, Revert]] = {
     revert.__name__: revert
     for revert in (
@@ -170,5 +180,7 @@ REVERTS: Final[dict[str, Revert]] = {
         restore_the_longest_history,
         follow_recoveries_without_asking,
         deliver_to_later_targets,
+        skip_the_veto_window,
+        deliver_called_off_emergencies,
     )
 }

@@ -43,6 +43,22 @@ SITUATIONS: Final = {
     },
     218: {"hidden veto", "unconfirmed stop that lets the attacker get a bundle"},
     219: {"hidden hold", "unconfirmed stop that lets the attacker get a later status file"},
+    300: {
+        *("escalation of an open request", "escalation that also opens the regular request"),
+        *("cancellation before an emergency's commit", "cancellation after an emergency's commit"),
+        "block of the requester before an emergency's commit",
+        "block of the requester after an emergency's commit",
+        *("lost coordinator during the veto window", "lost coordinator after an emergency's commit"),
+        *("restore during the veto window", "lost passphrase"),
+    },
+    306: {
+        *("veto before an emergency's commit", "veto after an emergency's commit"),
+        *("policy change during the veto window", "policy change after an emergency's commit"),
+    },
+    312: {
+        *("regular approval before an emergency's commit", "regular approval after an emergency's commit"),
+        "delivery of an emergency",
+    },
 }
 """Every situation, under the seed of an everyday history that must cover it.
 
@@ -67,11 +83,14 @@ DETECTIONS: Final = [
     (reverts.restore_the_longest_history, 4, Invariant.NOTHING_IS_DISCARDED_SILENTLY),
     (reverts.follow_recoveries_without_asking, 38, Invariant.NOTHING_IS_DISCARDED_SILENTLY),
     (reverts.deliver_to_later_targets, 4, Invariant.DELIVERIES_FOLLOW_APPROVALS),
+    (reverts.skip_the_veto_window, 300, Invariant.EMERGENCIES_ARE_LIMITED),
+    (reverts.deliver_called_off_emergencies, 300, Invariant.CALLED_OFF_EMERGENCIES_STOP),
 ]
 """Each vulnerability, with a seed that exposes it and the invariant that it violates there."""
 
 FULL_SEEDS: Final = range(100)
 """These histories are too long for every day, when only the beginnings of a few of them are played."""
+EMERGENCY_SEEDS: Final = range(300, 316)
 
 
 @pytest.mark.parametrize("seed", SITUATIONS)
@@ -82,7 +101,7 @@ def test_an_everyday_history_covers_its_situations_and_violates_no_invariant(see
 
 
 @pytest.mark.deep("recovery")
-@pytest.mark.parametrize("seed", FULL_SEEDS)
+@pytest.mark.parametrize("seed", [*FULL_SEEDS, *EMERGENCY_SEEDS])
 def test_a_full_random_history_violates_no_invariant(seed: int) -> None:
     play_history(seed)
 
