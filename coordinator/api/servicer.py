@@ -30,19 +30,19 @@ from coordinator.process.limits import MIB, Limits
 from coordinator.storage.storage import Transaction
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
-from quorumseal.errors import FormatError, InvalidKeyError, QuorumsealError, require
+from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.frozen import fields
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.keys import PublicKey, Scheme
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import check_digest, check_name, digest_of
 from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony, newest_releases
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES
+from quorumseal.rpc.invitations import CODE_BYTES, Invitation
 from quorumseal.rpc.json_messages import read_object
 from quorumseal.rpc.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
@@ -336,11 +336,16 @@ class CoordinatorServicer:
         self, request: wire.CreateInvitationRequest, slot: ConcurrencySlot
     ) -> Message:
         require(slot.caller.is_in_root, "invitation.not_allowed")
+        require(request.name != slot.caller.name, "invitation.not_allowed")
+        require(len(request.secret) == CODE_BYTES, "message.malformed")
         try:
             name = check_name(request.name)
-            key = Key.of(PublicKey.from_raw(Scheme.ED25519, request.public_key))
-        except (FormatError, InvalidKeyError):
+        except FormatError:
             raise QuorumsealError("message.malformed") from None
+        invitation = Invitation(
+            name=name, organization=self._membership.organization, address="", code=request.secret
+        )
+        key = Key.of(invitation.key.public)
         await slot.in_writer(self._writer, partial(take_invitation, name, key, slot.caller))
         await slot.in_thread(self._membership.refresh)
         return wire.CreateInvitationResponse()

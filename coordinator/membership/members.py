@@ -111,15 +111,13 @@ class MemberDirectory:
         for credential in self.snapshot.credentials.values():
             # Passkey invitations are excluded, because a tampered approval page could steal their secret.
             if credential.is_invitation and credential.page is None:
-                account = f"invitation of {credential.name} by {credential.sponsor}"
-                yield credential.name, credential.key, account, True
+                yield credential.name, credential.key, _account_of(credential), True
         # An agent key that was enrolled with a signing key has no access until a policy lists it. Otherwise,
         # someone who stole the signing key could use it to keep access.
         for credential in self.active_credentials.values():
             enrollment = credential.enrollment
             if credential.is_invitation and enrollment is not None and enrollment.agent_key is not None:
-                account = f"{credential.name} by {credential.sponsor}"
-                yield credential.name, enrollment.agent_key, account, False
+                yield credential.name, enrollment.agent_key, _account_of(credential), False
         for agent in () if self.state is None else agent_keys_of(self.state.policy):
             yield agent.name, agent.key, agent.key.id, False
 
@@ -144,6 +142,11 @@ class MemberDirectory:
         return is_settled or not {credential.key.id, *brought}.isdisjoint(
             self.blocked | (previous_keys - has)
         )
+
+
+def _account_of(credential: EnrollmentCredential) -> str:
+    """Everyone whom a member invites shares one account. Otherwise, a thief could fill up the whole API."""
+    return f"invited by {credential.sponsor}" if credential.sponsor else f"invitation of {credential.name}"
 
 
 def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:

@@ -12,6 +12,7 @@ lengths differ because the attacks differ (ADR 54):
 
 import re
 from base64 import b64decode
+from hashlib import sha256
 from typing import Final
 
 from quorumseal.kernel.signers import Key, load_key
@@ -33,6 +34,12 @@ def fingerprint(key: Key) -> str:
     """Return a key's fingerprint (which covers its second key), or the key's ID if it cannot be loaded."""
     loaded = load_key(key)
     return key.id if loaded is None else read_fingerprint(loaded.fingerprint)
+
+
+def joint_fingerprint(signing_key: Key, agent_key: Key) -> str:
+    """Return one fingerprint for a signing key and an agent key together."""
+    text = f"quorumseal keys {fingerprint(signing_key)} {fingerprint(agent_key)}"
+    return "-".join(digit_groups(sha256(text.encode()).digest()[:_FINGERPRINT_BYTES]))
 
 
 def read_fingerprint(text: str) -> str:

@@ -10,13 +10,14 @@ because an administrator could copy it from there instead of asking the owner.
 
 import re
 from collections.abc import Collection, Mapping, Sequence, Set
+from itertools import permutations
 from typing import cast
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.signers import Key
-from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
+from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint, read_fingerprint
 from quorumseal.policy.proposal_builder import keyring_of
-from quorumseal.policy.proposal_review import ProposalReview
+from quorumseal.policy.proposal_review import ProposalReview, new_offline_keys
 from quorumseal.policy.report_types import PolicyChange, PolicyError, change, notice, unsafe
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import Enrollment, Proposal
@@ -44,9 +45,10 @@ def find_reply(text: str) -> Reply | None:
 
 
 def confirmed_among(name: str, keys: Collection[Key], replies: Collection[Reply]) -> set[Key]:
-    """Return those of a signer's keys whose fingerprints are in a reply with that signer's name."""
+    """Return those of a signer's keys whose fingerprint, alone or joint, is in a reply with that name."""
     confirmed = {reply.fingerprint for reply in replies if reply.name == name}
-    return {key for key in keys if fingerprint(key) in confirmed}
+    pairs = (pair for pair in permutations(keys, 2) if confirmed and joint_fingerprint(*pair) in confirmed)
+    return {key for key in keys if fingerprint(key) in confirmed}.union(*pairs)
 
 
 def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None:
@@ -59,37 +61,47 @@ def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None
 
 
 def find_unconfirmed_keys(
-    proposal: Proposal, state: LogState, enrollments: Sequence[Enrollment], replies: Collection[Reply]
+    proposal: Proposal,
+    state: LogState,
+    enrollments: Sequence[Enrollment],
+    replies: Collection[Reply],
+    *,
+    lost: Set[str] = frozenset(),
 ) -> dict[str, set[Key]]:
     """Return, by name, the new keys for which neither a reply nor a valid key of the same signer vouches.
 
     A reply counts only for a new key, because the policy shows everyone the fingerprints of the old keys.
-    ``enrollments`` must have verified signatures.
+    An offline key has no enrollment, and so needs a reply of its own. ``enrollments`` must have verified
+    signatures. The old keys of the signers in ``lost`` vouch for nothing, because a thief may have them.
     """
     old, new = keyring_of(state.policy), keyring_of(proposal.policy)
     suspect = {key.id for key in proposal.policy.revoked_keys} | state.blocked - unblocks_of(proposal.policy)
-    unconfirmed = {}
-    for name in sorted(new.signing):
+    offline, unconfirmed = new_offline_keys(proposal.root or state.root, proposal.policy, state), {}
+    for name in sorted({*new.signing, *dict(offline)}):
         valid = {key for key in old.keys_of(name) if key.id not in suspect}
-        added = set(new.keys_of(name)) - set(old.keys_of(name))
-        confirmed = confirmed_among(name, added, replies)
-        missing = added - confirmed
+        added = {*new.keys_of(name)} - {*old.keys_of(name)} | {key for owner, key in offline if owner == name}
+        missing = added - confirmed_among(name, {*added, *new.keys_of(name)}, replies)
+        # A joint fingerprint vouches for no third key, which could be from an old enrollment.
+        confirmed = {key for key in added if confirmed_among(name, [key], replies)}
         for enrollment in (enrollment for enrollment in enrollments if enrollment.name == name):
-            if _is_genuine(enrollment, confirmed, valid, old.agents.get(name)):
+            if _is_genuine(enrollment, confirmed, valid, valid if name in lost else {old.agents.get(name)}):
                 missing -= {*enrollment.keys}
         if missing:
             unconfirmed[name] = missing
     return unconfirmed
 
 
-def _is_genuine(enrollment: Enrollment, confirmed: Set[Key], valid: Set[Key], agent: Key | None) -> bool:
-    """Return whether an enrollment was signed by a confirmed key, or by a valid signing key of its signer.
+def _is_genuine(
+    enrollment: Enrollment, confirmed: Set[Key], valid: Set[Key], ignored: Set[Key | None]
+) -> bool:
+    """Return whether an enrollment lists a confirmed key, or a valid key of its signer vouches for it.
 
-    The old agent key is not enough, because it has no passphrase. If the signer has or gains a hybrid key, a
+    An enrollment by invitation thus always needs a reply, because the coordinator could replay an old one.
+    The old agent key cannot vouch, because it has no passphrase. If the signer has or gains a hybrid key, a
     classical key alone is not enough for an agent's enrollment either. Otherwise, an attacker who forges
     classical signatures could enroll hybrid keys of their own.
     """
-    known = {*enrollment.keys} & confirmed | ({enrollment.voucher, *enrollment.keys} & valid - {agent})
+    known = {*enrollment.keys} & confirmed | ({enrollment.voucher} & valid - ignored)
     has_hybrid_proof = any(key.is_hybrid for key in known | ({*enrollment.keys} & valid))
     involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *valid))
     return bool(known) and (has_hybrid_proof or not involves_hybrid or enrollment.agent_key is None)
@@ -112,13 +124,11 @@ def hide_keys(review: ProposalReview, unconfirmed: Mapping[str, Set[Key]]) -> Pr
             differences.append(difference)
         elif (hiding := _without_fingerprint(difference)) not in differences:
             differences.append(hiding)
-    # Offline keys have no enrollment, so the administrators still compare their fingerprints on the screen.
-    offline = [difference.facts["name"] for difference in differences if difference.kind == "root_key_added"]
     unknowns = []
     for unknown in review.unknowns:
         if unknown.kind != "confirm_new_keys":
             unknowns.append(unknown)
-        elif names := sorted({*cast("list[str]", unknown.facts["names"])} - (unconfirmed.keys() - offline)):
+        elif names := sorted({*cast("list[str]", unknown.facts["names"])} - unconfirmed.keys()):
             unknowns.append(notice("confirm_new_keys", names=names))
     return replace(review, differences=tuple(differences), unknowns=tuple(unknowns))
 
@@ -126,6 +136,8 @@ def hide_keys(review: ProposalReview, unconfirmed: Mapping[str, Set[Key]]) -> Pr
 def _without_fingerprint(difference: PolicyChange) -> PolicyChange:
     if difference.kind == "passkey_added":
         return change("passkey_unconfirmed", difference.about, key=difference.facts["key"], weakens=True)
+    if difference.kind == "root_key_added":
+        return change("offline_key_unconfirmed", "root", name=difference.facts["name"], weakens=True)
     if difference.kind == "everyday_key_in_root":
         return change("root_key_unconfirmed", "root", name=difference.facts["name"], weakens=True)
     return change("keys_unconfirmed", difference.about, weakens=True)

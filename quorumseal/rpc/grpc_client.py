@@ -20,7 +20,7 @@ from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
+from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rpc.artifact_transfer import upload_release
@@ -176,8 +176,8 @@ class GrpcTransport:
         request = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json()))
         self._call(request, wire.SubmitProposalResponse)
 
-    def create_invitation(self, name: str, key: PublicKey) -> None:
-        self._call(wire.CreateInvitationRequest(name=name, public_key=key.raw), wire.CreateInvitationResponse)
+    def create_invitation(self, name: str, secret: bytes) -> None:
+        self._call(wire.CreateInvitationRequest(name=name, secret=secret), wire.CreateInvitationResponse)
 
     def needs_signing_key(self) -> bool:
         """Ask whether the caller's invitation is for a signer. An auditor does not need a signing key."""

@@ -17,7 +17,6 @@ from quorumseal.frozen import Frozen
 from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
-from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
 from quorumseal.rules.proposal_document import Proposal
 from quorumseal.statements.attachments import Attachment
@@ -150,8 +149,8 @@ class Transport(LogSource, Protocol):
     def put_proposal(self, proposal: Proposal) -> None:
         """Propose a policy change, or add signatures to an existing proposal."""
 
-    def create_invitation(self, name: str, key: PublicKey) -> None:
-        """As a policy administrator, register the public key of an invitation for the signer ``name``."""
+    def create_invitation(self, name: str, secret: bytes) -> None:
+        """As a policy administrator, register the secret of an invitation for the signer ``name``."""
 
     def enroll(self, enrollment: Envelope) -> None:
         """Submit the public keys of a new signer, or the replacement keys of an existing signer."""

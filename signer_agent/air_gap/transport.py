@@ -8,7 +8,6 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
     Item,
@@ -86,7 +85,7 @@ class OfflineTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self._add(proposal)
 
-    def create_invitation(self, name: str, key: PublicKey) -> None:  # noqa: ARG002
+    def create_invitation(self, name: str, secret: bytes) -> None:  # noqa: ARG002
         raise _needs_network("Creating an invitation")
 
     def enroll(self, enrollment: Envelope) -> None:

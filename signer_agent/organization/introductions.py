@@ -5,7 +5,7 @@ An administrator sends the *invitation*, to which their own agent has added thei
 code of its log. The new signer's agent checks that code, so the coordinator cannot show it an invented
 organization.
 
-The new signer sends each administrator the *reply*, with their name, the fingerprint of a new key, and the
+The new signer sends each administrator the *reply*, with their name, the fingerprint of their keys, and the
 code of their own log. The administrator's agent checks all three. A swapped enrollment or a split view is
 therefore detected even if the new signer accepted a false invitation.
 """
@@ -13,13 +13,15 @@ therefore detected even if the new signer accepted a false invitation.
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
+from typing import Final
 
 from quorumseal.cli.prompts import ask, declined
 from quorumseal.errors import UserFacingError, require
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.signers import Key
 from quorumseal.messages.formatting import format_log_verification_code, root_text
-from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint
 from quorumseal.policy.key_confirmation import (
     Reply,
     check_all_confirmed,
@@ -28,7 +30,7 @@ from quorumseal.policy.key_confirmation import (
     find_unconfirmed_keys,
 )
 from quorumseal.policy.policy_edits import PolicyEditOptions
-from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.proposal_review import new_offline_keys
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import load_policy
@@ -40,6 +42,10 @@ from signer_agent.agent import Agent
 from signer_agent.organization.join_confirmation import check_code_of_log
 from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import code_as_argument, draw_code
+
+_LINE: Final = "paste the line that they send you"
+_PHONE: Final = "type the fingerprint that their phone shows"
+_OFFLINE: Final = "type the fingerprint of their offline key"
 
 
 class SentCode(Frozen, kw_only=False):
@@ -80,9 +86,8 @@ def split_invitation(line: str) -> tuple[Invitation, SentCode | None]:
 
 
 def reply_of(name: str, keys: Sequence[Key], state: LogState) -> Reply:
-    """Return the reply for a signing key and an agent key. It names the agent key if that key is new."""
-    is_agent_listed = keys[-1] in keyring_of(state.policy).keys_of(name)
-    return Reply(name, fingerprint(keys[0] if is_agent_listed else keys[-1]), _code_of(state))
+    """Return the reply for a signing key and an agent key. It covers both, so neither can be swapped."""
+    return Reply(name, joint_fingerprint(*keys), _code_of(state))
 
 
 def draw_reply(screen: Screen, reply: Reply, state: LogState) -> None:
@@ -97,7 +102,10 @@ def draw_reply(screen: Screen, reply: Reply, state: LogState) -> None:
 def own_replies(agent: Agent) -> set[Reply]:
     """Return replies for the keys on this computer, which their owner does not need to confirm."""
     settings = agent.settings
-    keys = map(find_key, filter(None, (settings.key, settings.next_key, str(settings.agent_key))))
+    keys = map(
+        find_key,
+        filter(None, (settings.key, settings.next_key, str(settings.agent_key), *settings.offline_keys)),
+    )
     return {Reply(settings.name, fingerprint(key)) for key in keys if key}
 
 
@@ -111,27 +119,31 @@ def confirm_new_keys(
 ) -> None:
     """Fail unless the owners have confirmed all new keys in a proposal, through ``--key`` or at a prompt."""
     replies, own = {*options.confirmed}, own_replies(agent)
-    unconfirmed = find_unconfirmed_keys(proposal, state, enrollments, own)
-    for name, keys in unconfirmed.items():
-        if not options.is_unattended and all(reply.name != name for reply in replies):
-            replies.add(_ask_for_reply(screen, name, is_phone=all(key.is_passkey for key in keys)))
+    find_missing = partial(find_unconfirmed_keys, proposal, state, enrollments, lost=options.new_keys_for)
+    unconfirmed, offline = (
+        find_missing(own),
+        new_offline_keys(proposal.root or state.root, proposal.policy, state),
+    )
+    for name, keys in unconfirmed.items() if not options.is_unattended else ():
+        offline_keys = {key for _, key in offline} & find_missing(replies | own).get(name, set())
+        if keys - {key for _, key in offline} and all(reply.name != name for reply in replies):
+            is_phone = all(key.is_passkey for key in keys)
+            replies.add(_ask_for_reply(screen, name, _PHONE if is_phone else _LINE))
+        replies.update(_ask_for_reply(screen, name, _OFFLINE) for _ in offline_keys)
     check_replies_listed(proposal, replies)
-    check_all_confirmed(find_unconfirmed_keys(proposal, state, enrollments, replies | own), replies)
+    check_all_confirmed(find_missing(replies | own), replies)
     for reply in replies:
         _check_code(agent, reply, state)
     for name, keys in unconfirmed.items():
         screen.say(Severity.PROVED, f"The new keys match what you received from {name}.", indent=GAP)
-        has_log = not all(key.is_passkey for key in keys)
+        has_log = not all(key.is_passkey or (name, key) in offline for key in keys)
         if has_log and not any(reply.code for reply in replies if reply.name == name):
             heading = f'Read this code to {name}. Sign only if "quorumseal join --code" accepts it there.'
             draw_code(screen, heading, format_log_verification_code(state))
 
 
-def _ask_for_reply(screen: Screen, name: str, *, is_phone: bool) -> Reply:
+def _ask_for_reply(screen: Screen, name: str, action: str) -> Reply:
     """Prompt until the user enters a reply with this name, or a fingerprint that the person reads aloud."""
-    action = (
-        "type the fingerprint that their phone shows" if is_phone else "paste the line that they send you"
-    )
     while answer := ask(f"Call {name}, and {action}: "):
         reply = find_reply(answer) or find_reply(f"{name}/{answer}")
         if reply and reply.name == name:

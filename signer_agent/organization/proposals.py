@@ -211,7 +211,9 @@ def show_and_sign(
     screen.say(Severity.WAITING, question)
     renewal = f"Renew the policy, although it already lasts until {expiry_text(proposal.policy.expires)}."
     enrollments = open_enrollments(agent.transport.get_pending(), state)
-    unconfirmed = find_unconfirmed_keys(proposal, state, enrollments, own_replies(agent))
+    unconfirmed = find_unconfirmed_keys(
+        proposal, state, enrollments, own_replies(agent), lost=options.new_keys_for
+    )
     draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     draw_marked(screen, Severity.WARNING, notice_texts(warn_of_classical_signatures(proposal, context, own)))

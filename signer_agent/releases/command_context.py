@@ -17,6 +17,7 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, load_ceremony
 from quorumseal.replay.discards import is_discarded
 from quorumseal.replay.escalation import has_link
+from quorumseal.rules.termination import find_end_reason
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
@@ -108,8 +109,18 @@ class CommandContext:
         raise UserFacingError("release.unknown", reason, next_step, command=command)
 
     def open_groups(self, release: ReleaseId) -> list[list[CeremonyState]]:
-        """Return each open release request together with its emergencies. See ``group_open_requests``."""
-        return group_open_requests(ceremonies_of(self.agent.history, *release))
+        """Return each open release request together with its emergencies. See ``group_open_requests``.
+
+        A request that signed statements have stopped is not open, even if the coordinator has not aborted it.
+        """
+        state, history = self.agent.state, self.agent.history
+
+        def with_ending(ceremony: CeremonyState) -> CeremonyState:
+            ending = ceremony.ending or find_end_reason(ceremony, state, history, at=state.witness_state.at)
+            is_stopped = ending in (EndReason.CANCELED, EndReason.REJECTED)
+            return replace(ceremony, ending=ending) if is_stopped else ceremony
+
+        return group_open_requests([*map(with_ending, ceremonies_of(history, *release))])
 
     def choose_group(self, release: ReleaseId, prefix: str | None) -> list[CeremonyState]:
         """Return the requests that the user means, or raise an error if that is ambiguous.
@@ -120,7 +131,7 @@ class CommandContext:
         ceremonies = self.ceremonies(release)
         if prefix is not None:
             return [select_by_prefix(ceremonies, prefix)]
-        if groups := group_open_requests(ceremonies):
+        if groups := self.open_groups(release):
             return select_only_group(groups)
         stops = [ceremony for ceremony in ceremonies if ceremony.ending is None]
         own = [ceremony for ceremony in stops if self.name in ceremony.request.requesters]

@@ -227,13 +227,18 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
 
 
 def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[CeremonyState]:
-    """Yield the releases of each vetoed version that were committed before its veto."""
+    """Yield the releases that a veto or a cancellation would have stopped, if it had been logged earlier."""
     for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
-        vetoed = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
-        if vetoed.request.action.releases and is_veto(vetoed.decisions[-1], vetoed.ceremony):
-            label = index_keys.released(vetoed.request.product, vetoed.request.version)
-            releases = find_ceremonies(agent.history, label)
-            yield from (release for release in releases if release.chain[-1].position < stop.position)
+        stopped = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
+        request, signed = stopped.request, stopped.decisions[-1]
+        label = index_keys.released(request.product, request.version)
+        for release in find_ceremonies(agent.history, label) if request.action.releases else ():
+            has_same_files = {*release.request.artifacts} == {*request.artifacts}
+            applies = is_veto(signed, stopped.ceremony) or (
+                is_cancellation(signed.decision) and has_same_files
+            )
+            if applies and release.chain[-1].position < stop.position:
+                yield release
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

@@ -11,12 +11,12 @@ from tempfile import mkdtemp
 from typing import Final
 
 from quorumseal.cli.prompts import confirm
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.record.severity import Severity
-from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.replay.extensions_and_reports import who_may_extend
 from quorumseal.rpc.artifact_transfer import upload_release
 from quorumseal.statements.notes import Extension, require_readable
@@ -73,7 +73,13 @@ from signer_agent.review.emergency import (
 )
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.local_artifacts import ArtifactSources, LocalArtifacts
-from signer_agent.review.review import Review, private_directory, review_ceremony, review_request
+from signer_agent.review.review import (
+    Review,
+    check_job_token,
+    private_directory,
+    review_ceremony,
+    review_request,
+)
 from signer_agent.signing.statements import now, sign_and_send
 
 ABOUT: Final = """\
@@ -110,7 +116,7 @@ def run(options: Options) -> int:
 
 
 def _break_glass(context: CommandContext, options: Options, directory: str) -> int | None:
-    """Return the exit code, or None if the open requests changed during the prompt."""
+    """Return the exit code, or None if a colleague requested the same files during the prompt."""
     agent, groups = context.agent, visible_groups(context, options.release, options)
     if options.request is not None:
         (named,) = context.choose_group(options.release, options.request)
@@ -177,10 +183,10 @@ def _escalate(
     directory: str,
 ) -> int | None:
     """Open an emergency, and also its regular request if there is none and the rules allow one."""
-    agent, choices, before = context.agent, ApprovalOptions.of(options), _open_digests(context, params)
+    agent, choices, before = context.agent, ApprovalOptions.of(options), _open_requests(context, params)
     regular_draft, regular_review, obstacle = None, None, ""
     if regular is not None:
-        params = _take_over(params, regular)
+        params = _take_over(context, params, regular)
     draft = draft_request(agent, params, at=now())
     check_new_request(agent, params, draft.request)
     if regular is None:
@@ -229,17 +235,29 @@ def _escalate(
         # In an outage, two people are often at this prompt at once. They must not open two emergencies.
         agent.open_signing_key()
         agent.sync()
-        if _open_digests(context, params) != before:
-            return None
+        if (after := _open_requests(context, params)) != before:
+            added = (other for digest, other in after.items() if digest not in before)
+            if after.keys() > before.keys() and all(_matches(other, params) for other in added):
+                return None
+            reason = (
+                f"Nothing was signed, because the requests for {params.release} changed during the prompt"
+            )
+            command = context.command(f"show {params.release.argument}")
+            raise UserFacingError("review.other", reason, "To see what happened, run:", command=command)
 
     cancel_replaced(agent, params)
     linked = send_request(agent, regular_draft) if regular_draft else regular.request if regular else None
     if linked and also and regular_review:
         approve_sent(agent, linked, also, regular_review, comment)
         if not agent.is_air_gapped and linked.digest not in agent.state.open_ceremonies:
-            return finish_request(
-                context, params, linked, f"You approved {params.release} as a regular release."
-            )
+            if not load_ceremony(agent.history, linked.digest).is_committed:
+                reason = (
+                    f"No emergency was requested, because the request for {params.release} has just ended"
+                )
+                command = context.command(f"show {params.release.argument}")
+                raise UserFacingError("ceremony.ended", reason, "To see what happened, run:", command=command)
+            result = f"You approved {params.release} as a regular release."
+            return finish_request(context, params, linked, result)
     request = send_request(agent, _link(draft, linked))
     if approval:
         approve_sent(agent, request, approval, review, comment)
@@ -249,19 +267,16 @@ def _escalate(
     return finish_request(context, params, request, result)
 
 
-def _open_digests(context: CommandContext, params: RequestParams) -> set[str]:
-    return {ceremony.request.digest for group in context.open_groups(params.release) for ceremony in group}
+def _open_requests(context: CommandContext, params: RequestParams) -> dict[str, Request]:
+    return {own.request.digest: own.request for group in context.open_groups(params.release) for own in group}
 
 
-def _take_over(params: RequestParams, regular: CeremonyState) -> RequestParams:
+def _take_over(context: CommandContext, params: RequestParams, regular: CeremonyState) -> RequestParams:
+    params = replace(params, artifacts=regular.request.artifacts, escalates=regular.request.digest)
+    if check_job_token(context.agent, regular.request, read_evidence(context.agent, regular)).error:
+        return params  # The coordinator may have written these notes, so the user must not sign them.
     notes = require_readable(regular.notes)
-    return replace(
-        params,
-        artifacts=regular.request.artifacts,
-        escalates=regular.request.digest,
-        download=params.download or notes.download,
-        ticket=params.ticket or notes.ticket,
-    )
+    return replace(params, download=params.download or notes.download, ticket=params.ticket or notes.ticket)
 
 
 def _link(draft: RequestDraft, regular: Request | None) -> RequestDraft:

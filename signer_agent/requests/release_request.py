@@ -21,7 +21,7 @@ from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
-from quorumseal.replay.escalation import can_escalate
+from quorumseal.replay.escalation import can_escalate, escalates
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
 from quorumseal.statements.notes import find_ticket, require_readable
@@ -165,7 +165,9 @@ def choose_replaced(
     context: CommandContext, rivals: Sequence[Sequence[CeremonyState]], options: ReleaseRequestOptions
 ) -> tuple[CeremonyState, ...]:
     """Return the signer's open requests that a different request replaces, or raise an error."""
-    for first, *_ in rivals:
+    # Canceling a regular request ends its own emergencies, but not those of an earlier request that expired.
+    replaced = tuple(own for group in rivals for own in group if not escalates(own.request, group[0].request))
+    for first in replaced:
         request, is_own = first.request, context.name in first.request.requesters
         if is_own and not options.yes:
             continue
@@ -179,7 +181,7 @@ def choose_replaced(
             )
             command = context.repeat_command(f"--accept-warnings {OTHER_REQUEST}")
         raise UserFacingError("request.open_exists", reason, next_step, command=command)
-    return tuple(group[0] for group in rivals)
+    return replaced
 
 
 def gather_release(
@@ -191,7 +193,7 @@ def gather_release(
         files, artifacts = collect_artifacts(options)
         uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
         return replace(build_params(context, options, action, artifacts), uploads=uploads), files
-    reused = choose_reused_request(context.agent, release, action, yes=options.yes)
+    reused = choose_reused_request(context.agent, release, yes=options.yes)
     params = build_params(context, options, action, reused.request.artifacts)
     download = params.download or require_readable(reused.notes).download
     files = gather_files(reused.request, None, ArtifactSources(), context.agent, directory)

@@ -22,13 +22,12 @@ from signer_agent.review.evidence import read_evidence
 from signer_agent.review.review import check_job_token
 
 
-def choose_reused_request(agent: Agent, release: ReleaseId, action: Action, *, yes: bool) -> CeremonyState:
+def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> CeremonyState:
     """Return the earlier request whose files a new request takes. The caller must not upload those files.
 
     Args:
         agent: The requester's agent.
         release: The version to request.
-        action: The action of the new request.
         yes: Whether ``--yes`` was given, in which case nobody reads whose files they are.
 
     Raises:
@@ -46,7 +45,7 @@ def choose_reused_request(agent: Agent, release: ReleaseId, action: Action, *, y
         _find_objection(agent, earlier)
         or _find_untrusted_requester(agent, earlier)
         or _find_unproved_job(agent, first)
-        or _find_other_author(agent, first, action, yes=yes)
+        or _find_other_author(agent, earlier, yes=yes)
     ):
         reason = f"The earlier files of {release} cannot be reused, because {obstacle}"
         next_step = "List your own copies of the files after the release."
@@ -108,13 +107,16 @@ def _find_unproved_job(agent: Agent, first: CeremonyState) -> str | None:
     return f"no valid token proves that a CI job requested them{detail}"
 
 
-def _find_other_author(agent: Agent, first: CeremonyState, action: Action, *, yes: bool) -> str | None:
-    """Prevent an expiry from turning the author of the files into one of their approvers."""
-    request = first.request
-    if agent.settings.name in request.requesters:
+def _find_other_author(agent: Agent, earlier: Sequence[CeremonyState], *, yes: bool) -> str | None:
+    """Let only their author request the files again, unless an emergency has already released them.
+
+    Under someone else's name, the files would escape the author's exclusion from approving, the warning about
+    their origin, and a later block of the author's key.
+    """
+    request = earlier[0].request
+    rule = agent.state.policy.find_rule(Action.RELEASE, request.product)
+    may_ratify = any(ceremony.is_committed for ceremony in earlier) and rule and rule.requester_counts
+    if agent.settings.name in request.requesters or (may_ratify and not yes):
         return None
     author = request.on_behalf_of or request.signer
-    rules = (agent.state.policy.find_rule(needed, request.product) for needed in (Action.RELEASE, action))
-    if any(rule is not None and not rule.requester_counts for rule in rules):
-        return f"{author} requested them and must not become their approver. Only {author} can reuse them"
-    return f"{author} requested them, and --yes reuses only your own files" if yes else None
+    return f"{author} requested them. Only {author} can reuse them{' with --yes' if may_ratify else ''}"

@@ -24,6 +24,7 @@ from signer_agent.releases.release_argument import (
     request_option,
 )
 from signer_agent.releases.release_history import approved_releases, find_shared_files
+from signer_agent.replica.errors import explain
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.requests.submission import (
     NewRequestOptions,
@@ -36,7 +37,6 @@ from signer_agent.requests.submission import (
 from signer_agent.review.approval import (
     DEFAULT_APPROVAL_OPTIONS,
     ApprovalOptions,
-    approved_roles,
     check_may_approve,
     confirm_checks,
     describe_approval,
@@ -134,21 +134,26 @@ def _join(
     approval = confirm_checks(context, draft_approval(agent, review.request, choices), review, choices)
     draw_review(context.screen, context.record(params.release), context.viewer, digests[0], review.findings)
     comment = obtain_consent(context, f"Approve {subject}{describe_approval([approval])}?", review, choices)
-    agent.sync()  # The requester may have canceled during the prompt.
-    for other in (other for other in joined if other.request.digest in agent.state.open_ceremonies):
-        approve_sent(agent, other.request, approval, other, comment)
+    agent.open_signing_key()
+    is_approver = False
+    for other in joined:
+        try:
+            approve_sent(agent, other.request, approval, other, comment)
+            is_approver = True
+        except QuorumsealError as error:  # A thief must not prevent the stop by canceling at the last moment.
+            agent.warn(f"{explain(error).reason}.")
+            agent.sync()
         if _is_approved(context, digests):
             break
     has_own = find_same_request(agent, params, draft.request) is not None
-    is_joined = any(approved_roles(agent, other.request) for other in joined)
-    if not (_is_approved(context, digests) or has_own or (is_joined and not _may_request(context, draft))):
+    if not (_is_approved(context, digests) or has_own or (is_approver and not _may_request(context, draft))):
         own = send_request(agent, draft)
         digests.append(own.digest)
         if can_approve_as_requester(agent, own):
             approve_sent(agent, own, approval, review, comment)
-    return context.finish(
-        params.release, f"You approved {subject}.", {"request": digests[0]}, requests=digests
-    )
+            is_approver = True
+    result = f"You {'approved' if is_approver else 'requested'} {subject}."
+    return context.finish(params.release, result, {"request": digests[0]}, requests=digests)
 
 
 def _is_approved(context: CommandContext, digests: Sequence[str]) -> bool:

@@ -2,7 +2,7 @@
 """Invites a person for ``team add`` or ``team reset``, and waits until they have enrolled their keys.
 
 The administrator's agent generates the invitation's secret, and takes every other part of the line from its
-own settings and its own log. The coordinator receives only a public key, so it cannot change the line.
+own settings and its own log. The coordinator's answer is empty, so it cannot change the line.
 
 Nothing is saved on this computer. A repeated command continues from what the coordinator reports, which is
 safe because every administrator confirms the enrolled keys with their owner before signing.
@@ -98,7 +98,7 @@ def _poll(agent: Agent, name: str, voucher: Key | None) -> list[Enrollment]:
 def _invite(agent: Agent, screen: Screen, name: str) -> tuple[str, Key]:
     """Register and display a new invitation, and return its line and its public key."""
     state, invitation = agent.sync(), build_invitation(agent, name)
-    agent.transport.create_invitation(name, invitation.key.public)
+    agent.transport.create_invitation(name, invitation.code)
     line = write_invitation(invitation, state, agent.settings.name)
     screen.say(
         Severity.WAITING, f"Send {name} this invitation yourself, in a private message. It works once."

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from quorumseal.kernel.policy import ReleaseKey
-from tests.ci.harness.escalation import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
-from tests.ci.harness.escalation import team as team
 from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, need
+from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.harness.emergency_org import team as team
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import key
 

@@ -3,10 +3,11 @@
 
 import pytest
 
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.statements.notes import RequestNotes
-from tests.ci.harness.escalation import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
-from tests.ci.harness.escalation import team as team
-from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, names, need, subject
+from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, names, need, rejection, subject
+from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.harness.emergency_org import team as team
 
 pytestmark = pytest.mark.slow
 
@@ -155,3 +156,42 @@ def test_a_backdated_hold_does_not_take_the_place_of_a_real_one(team: EmergencyO
     team.org.approve(decoy, "rita", ALL, notes=None)
     assert "has other files or warnings" in team.run("bob", "hold widget@1.0 --reason Malware. --yes").text
     assert team.summary()[1:] == ["hold rita open", "hold bob open"]
+
+
+@pytest.mark.parametrize("action", ["release", "break-glass"])
+@pytest.mark.parametrize("line", [ESCALATE, "request widget@1.0"])
+def test_files_that_were_planted_and_have_expired_do_not_get_another_author(
+    team: EmergencyOrg, action: str, line: str
+) -> None:
+    team.org.force("abort", {"ending": "expired"}, team.org.submit_request("rita", action))
+    assert "Only rita can reuse them" in team.refused("alice", line, exit_code=2).text
+
+
+def test_files_that_are_swapped_during_the_prompt_are_not_offered_at_a_second_prompt(
+    team: EmergencyOrg,
+) -> None:
+    regular = team.push()
+
+    def swap() -> str:
+        team.org.submit(rejection("carol", regular, team.org.now, ALL, notes={"cancels": True}))
+        team.org.submit_request("carol", artifacts=(subject(content=b"worm"),))
+        return "yes"
+
+    assert team.refused("alice", ESCALATE, swap).code == "review.other"
+
+
+@pytest.mark.parametrize("action", ["hold", "revoke"])
+def test_a_decoy_that_is_canceled_at_the_last_moment_does_not_prevent_a_stop(
+    team: EmergencyOrg, action: str
+) -> None:
+    team.org.approve(team.push(), "alice bob carol", ALL)
+    decoy = team.org.submit_request("rita", action)
+
+    def cancel_first(envelope: Envelope) -> None:
+        if decoy.digest in team.org.state.open_ceremonies:
+            team.org.cancel(decoy, "rita")
+        team.link.take_now(envelope)
+
+    team.link.take = cancel_first
+    team.run("bob", f"{action} widget@1.0 --reason Malware.", "yes")
+    assert team.summary()[1:] == [f"{action} rita cancelled", f"{action} bob open"]

@@ -388,7 +388,7 @@ def test_a_stopped_regular_request_never_leaves_an_emergency_that_is_open_or_due
 def test_an_emergencys_partner_is_its_regular_request_or_else_a_later_one_for_the_same_files() -> None:
     def partner_of(request: Request) -> Request | None:
         found = find_partner(org.ceremony_state_of(request), ceremonies_of(org.store, "widget", "1.0"))
-        return found and found.request
+        return found.request if found else None
 
     org = team()
     regular = org.submit_request("ci", on_behalf_of="alice")

@@ -1818,13 +1818,14 @@ func (x *GetPendingChangesResponse) GetInvitedNames() []string {
 	return nil
 }
 
-// The input of CreateInvitation. The caller generates the invitation's secret, and never sends it.
+// The input of CreateInvitation.
 type CreateInvitationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the signer who is invited.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The 32-byte Ed25519 public key that is derived from the secret. See docs/reference/statements.md.
-	PublicKey     []byte `protobuf:"bytes,2,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	// 16 random bytes. The coordinator derives the invitation's key from them, so that nobody can register
+	// someone else's key, and stores only the public key. See docs/reference/statements.md.
+	Secret        []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1866,9 +1867,9 @@ func (x *CreateInvitationRequest) GetName() string {
 	return ""
 }
 
-func (x *CreateInvitationRequest) GetPublicKey() []byte {
+func (x *CreateInvitationRequest) GetSecret() []byte {
 	if x != nil {
-		return x.PublicKey
+		return x.Secret
 	}
 	return nil
 }
@@ -3417,11 +3418,10 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x19GetPendingChangesResponse\x12\x1c\n" +
 	"\tproposals\x18\x01 \x03(\fR\tproposals\x12=\n" +
 	"\venrollments\x18\x02 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\venrollments\x12#\n" +
-	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"L\n" +
+	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"E\n" +
 	"\x17CreateInvitationRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
-	"\n" +
-	"public_key\x18\x02 \x01(\fR\tpublicKey\"\x1a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x1a\n" +
 	"\x18CreateInvitationResponse\"\x16\n" +
 	"\x14GetInvitationRequest\"C\n" +
 	"\x15GetInvitationResponse\x12*\n" +

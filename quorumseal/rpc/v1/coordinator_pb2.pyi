@@ -1022,25 +1022,27 @@ Global___GetPendingChangesResponse: _TypeAlias = GetPendingChangesResponse  # no
 
 @_typing.final
 class CreateInvitationRequest(_message.Message):
-    """The input of CreateInvitation. The caller generates the invitation's secret, and never sends it."""
+    """The input of CreateInvitation."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
     NAME_FIELD_NUMBER: _builtins.int
-    PUBLIC_KEY_FIELD_NUMBER: _builtins.int
+    SECRET_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """The name of the signer who is invited."""
-    public_key: _builtins.bytes
-    """The 32-byte Ed25519 public key that is derived from the secret. See docs/reference/statements.md."""
+    secret: _builtins.bytes
+    """16 random bytes. The coordinator derives the invitation's key from them, so that nobody can register
+    someone else's key, and stores only the public key. See docs/reference/statements.md.
+    """
     def __init__(
         self,
         *,
         name: _builtins.str = ...,
-        public_key: _builtins.bytes = ...,
+        secret: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["name", b"name", "public_key", b"public_key"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["name", b"name", "secret", b"secret"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from hashlib import sha256
 from typing import Any
 
 import pytest
@@ -10,11 +11,11 @@ from coordinator.membership.operator_changes import withdraw
 from coordinator.membership.store import INVITATION_LIFETIME
 from quorumseal.frozen import replace
 from quorumseal.rpc.grpc_client import fetch_certificate, fetch_needs_signing_key
-from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.rpc.invitations import Invitation
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.statements.policy_settings import AgentKey
 from tests.harness.documents import DAY, signer
-from tests.harness.grpc_org import TLS, GrpcOrg, call_raw_rpc, enrollment_of, error_of, now, token_of
+from tests.harness.grpc_org import TLS, GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import key, secret
 from tests.harness.waiting import eventually
@@ -207,33 +208,57 @@ def test_an_enrollment_is_dropped_when_its_sponsors_key_is_blocked_or_replaced(
     assert (enrolled(grpc_org), may_call(grpc_org, "carol/false")) == ([], False)
 
 
+def invitation_of(label: str) -> Invitation:
+    """Return the invitation with a label such as ``erin/first``, which is for erin."""
+    code = sha256(label.encode()).digest()[:16]
+    return Invitation(name=label.partition("/")[0], organization="acme", address="", code=code)
+
+
 def invite_as(grpc_org: GrpcOrg, administrator: str, label: str) -> None:
-    """Have an administrator register the labeled key, such as ``erin/first``, as an invitation for erin."""
-    grpc_org.link(administrator).create_invitation(label.partition("/")[0], secret(label).public)
+    invitation = invitation_of(label)
+    grpc_org.link(administrator).create_invitation(invitation.name, invitation.code)
 
 
 def test_only_an_administrator_can_create_an_invitation(grpc_org: GrpcOrg) -> None:
     invite_as(grpc_org, "alice", "bob/invitation")
-    grpc_org.link(secret("bob/invitation")).enroll(enrollment_of("bob/2", secret("bob/invitation")))
+    grpc_org.link(invitation_of("bob/invitation").key).enroll(
+        enrollment_of("bob/2", invitation_of("bob/invitation").key)
+    )
     for caller in "dan", "bob/2":  # The second caller has only enrolled under an administrator's name.
         assert error_of(invite_as, grpc_org, caller, "erin/invitation").code == "invitation.not_allowed"
     assert grpc_org.link("dan").get_pending().invited == ()
 
 
-def test_an_invitation_needs_a_valid_name_and_a_valid_key_that_has_no_other_use(grpc_org: GrpcOrg) -> None:
-    create = grpc_org.link("alice").create_invitation
-    assert error_of(create, "erin", secret("bob/witness").public).code == "key.taken"
-    assert error_of(create, "Erin!", secret("erin/invitation").public).code == "message.malformed"
-    short = wire.CreateInvitationRequest(name="erin", public_key=b"short").SerializeToString()
-    refusal = error_of(call_raw_rpc, grpc_org, "CreateInvitation", short, token_of("alice"))
-    assert refusal.code == "message.malformed"
+@pytest.mark.parametrize(
+    ("name", "code", "error"),
+    [
+        ("Erin!", bytes(16), "message.malformed"),
+        ("erin", secret("erin").public.raw, "message.malformed"),
+        ("alice", bytes(16), "invitation.not_allowed"),
+    ],
+)
+def test_an_invitation_needs_a_secret_and_the_valid_name_of_someone_else(
+    grpc_org: GrpcOrg, name: str, code: bytes, error: str
+) -> None:
+    assert error_of(grpc_org.link("alice").create_invitation, name, code).code == error
     assert grpc_org.link("dan").get_pending().invited == ()
+
+
+def test_everyone_whom_one_administrator_invites_shares_one_account_for_resource_limits(
+    grpc_org: GrpcOrg,
+) -> None:
+    for name in "erin", "frank":
+        invite_as(grpc_org, "alice", name)
+        grpc_org.link(invitation_of(name).key).enroll(enrollment_of(name, invitation_of(name).key))
+    callers = grpc_org.api._membership.directory.callers().values()
+    accounts = [caller.account for caller in callers if caller.name in ("erin", "frank")]
+    assert (len(accounts), len(set(accounts))) == (4, 1)
 
 
 def test_a_new_invitation_replaces_only_the_same_administrators_invitation(grpc_org: GrpcOrg) -> None:
     for administrator, label in ("alice", "erin/1"), ("bob", "erin/2"):
         invite_as(grpc_org, administrator, f"{label}/invitation")
-        voucher = secret(f"{label}/invitation")
+        voucher = invitation_of(f"{label}/invitation").key
         grpc_org.link(voucher).enroll(enrollment_of(label, voucher))
     invite_as(grpc_org, "bob", "erin/2/invitation")  # A retry must not discard the enrollment.
     invite_as(grpc_org, "alice", "erin/3/invitation")
@@ -246,7 +271,7 @@ def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_b
 ) -> None:
     for name in "erin", "frank":
         invite_as(grpc_org, "carol", f"{name}/invitation")
-    used, unused = secret("erin/invitation"), secret("frank/invitation")
+    used, unused = invitation_of("erin/invitation").key, invitation_of("frank/invitation").key
     grpc_org.link(used).enroll(enrollment_of("erin", used))
     grpc_org.block("carol", "alice bob")
     assert error_of(grpc_org.link(unused).enroll, enrollment_of("frank", unused)).code == "invitation.expired"
@@ -261,7 +286,7 @@ def test_an_invitation_ends_when_its_creators_agent_key_leaves_the_policy(grpc_o
     )
     notes = replace(SETTINGS, agents=agents).to_json()
     grpc_org.link("alice").put_proposal(grpc_org.propose(notes=notes, log=log))
-    voucher = secret("erin/invitation")
+    voucher = invitation_of("erin/invitation").key
     assert (
         error_of(grpc_org.link(voucher).enroll, enrollment_of("erin", voucher)).code == "invitation.expired"
     )

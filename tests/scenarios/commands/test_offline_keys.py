@@ -61,10 +61,11 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
         edited = policy_of(team)["toml"].replace("# [root.offline_keys]", table)
         (team.computer("alice") / "policy.toml").write_text(edited)
 
-        assert team.run("alice", "policy edit policy.toml --yes", exit_code=None).code == "key.offline"
-        with drive(team, "alice"):
-            name = team.run("alice", "policy edit policy.toml --yes --json").json["proposal"]
         compared = " ".join(f"--key {key['toml'].split()[0]}/{key['key']}" for key in created)
+        edit = f"policy edit policy.toml {compared} --yes"
+        assert team.run("alice", edit, exit_code=None).code == "key.offline"
+        with drive(team, "alice"):
+            name = team.run("alice", f"{edit} --json").json["proposal"]
         log = team.carry_log("carol", "vault")
         shown = team.run("vault", f"policy show --from {log}").text
         assert f"quorumseal policy sign {name} --from {log} --out signed.transfer" in shown
@@ -126,7 +127,7 @@ def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None
     lines = policy_of(team)["toml"].splitlines()
     edited = (new["toml"] if line.startswith('bob = ["ssh-') else line for line in lines)
     (team.computer("vault") / "policy.toml").write_text("\n".join(edited))
-    on_offline_computer(team, f"policy edit policy.toml --revoke-key {stolen} --yes")
+    on_offline_computer(team, f"policy edit policy.toml --revoke-key {stolen} --key bob/{new['key']} --yes")
     with drive(team, "alice"):
         assert "The new policy is now active" in team.sign_proposal("alice", f"--key bob/{new['key']}").text
 

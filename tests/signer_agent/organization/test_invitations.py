@@ -90,7 +90,8 @@ def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: Proc
     line = invite(team.create_organization(), "reset bob")
     old = team.run("bob", "join --json").json
     new = team.run("bob", f"join {line} {NEW_KEY} --yes --json").json
-    assert (new["agent_key"], new["reply"].split("/")[1]) == (old["agent_key"], new["key"])
+    assert new["agent_key"] == old["agent_key"]
+    assert new["reply"].split("/")[1] not in (new["key"], new["agent_key"])
     assert new["key"] != old["key"]
     assert team.run("bob", f"join {line} {NEW_KEY} --yes --json").json["key"] == new["key"]
     team.release("1.0")

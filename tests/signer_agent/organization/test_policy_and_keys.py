@@ -109,7 +109,7 @@ def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_
     team.release("1.0", approvers="bob")
     _, laptop, spare = made
     line = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
-    team.join("bob-new", line, f"--key {spare['source']}")
-    team.run("alice", f"policy edit --revoke-key {laptop['key']} --yes")
+    reply = team.join("bob-new", line, f"--key {spare['source']} --json").json["reply"]
+    team.run("alice", f"policy edit --revoke-key {laptop['key']} --key {reply} --yes")
     assert team.sign_proposal("bob-new", "--json").json["adopted"]
     team.release("1.1", approvers="bob-new")

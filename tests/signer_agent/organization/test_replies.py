@@ -115,3 +115,30 @@ def test_join_saves_an_address_that_serves_the_agents_own_log(people: CliOrg) ->
         "now uses the coordinator at elsewhere.example" in people.run("bob", f"join {ELSEWHERE} --yes").text
     )
     assert people.agent_factory.home("bob").read_settings().coordinator == ELSEWHERE.address
+
+
+def test_a_reset_needs_a_reply_even_if_the_stolen_key_vouches_for_the_same_new_keys(people: CliOrg) -> None:
+    enrollments = tuple(enrollment_of("alice/thief", secret(by)) for by in ("thief/invitation", "alice"))
+    people.link.get_pending = lambda: PendingPolicyChanges(proposals=(), enrollments=enrollments, invited=())  # type: ignore[method-assign]
+    assert people.run("bob", "team reset alice --yes", exit_code=3).code == "enrollment.unconfirmed"
+    assert "Call alice" in people.run("bob", "team reset alice", "", exit_code=3).text
+    assert not people.link.proposals
+
+
+def test_a_newcomers_reply_does_not_confirm_an_offline_key_under_the_newcomers_name(people: CliOrg) -> None:
+    org, offline = people.org, key("thief/offline")
+    config = policy_config_of(org.state.root, org.state.policy)
+    config = replace(
+        config,
+        people={"eve": names("security"), **config.people},
+        root=config.root | {"eve"},
+        offline_keys={"eve": (offline,)},
+    )
+    options = PolicyEditOptions(new_keys_for=names("eve"))
+    proposal = draft_change(config, options, [open_enrollment(EVE)], context_of(org), at=now())
+    signed = (sign_proposal(proposal, secret("alice"), org.state),)
+    people.link.get_pending = lambda: PendingPolicyChanges(proposals=signed, enrollments=(EVE,), invited=())  # type: ignore[method-assign]
+    shown = people.run("bob", "policy sign", reply_in(org), reply_in(org), exit_code=3)
+    assert (shown.code, fingerprint(offline) in shown.text) == ("enrollment.unconfirmed", False)
+    assert "Add an offline key for eve" in shown.text
+    assert not people.link.proposals

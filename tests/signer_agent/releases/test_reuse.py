@@ -13,7 +13,12 @@ from tests.signer_agent.releases.harness import revoke_dan
 pytestmark = pytest.mark.slow
 
 AGAIN = "request widget@1.0"
-COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),))
+COUNTS = pytest.mark.policy(
+    rules=(
+        rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),
+        rule("break-glass", QUORUM, REQUESTER_ROLES),
+    )
+)
 
 
 def expire(people: CliOrg, request: Request) -> None:
@@ -39,10 +44,13 @@ def test_a_request_is_not_repeated_until_the_coordinator_has_logged_its_expiry(p
 
 
 @COUNTS
-def test_a_colleague_reuses_files_only_at_a_prompt_that_names_their_first_requester(people: CliOrg) -> None:
-    for name in "bob", "rita":
-        expire(people, people.org.submit_request(name))
-    assert "--yes reuses only your own files" in refusal(people, line=f"{AGAIN} --yes")
+def test_a_colleague_reuses_files_only_to_ratify_them_at_a_prompt_that_names_their_author(
+    people: CliOrg,
+) -> None:
+    expire(people, people.org.submit_request("bob"))
+    assert "Only bob can reuse them." in refusal(people)
+    people.org.release(action="break-glass")
+    assert "Only bob can reuse them with --yes" in refusal(people, line=f"{AGAIN} --yes")
     assert "The request by bob on" in people.run("rita", AGAIN, "yes").text
 
 

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A malicious coordinator cannot make reject, cancel, or break-glass promise what they did not do."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.rules.delivery import DeliveryState, deliveries_of
+from quorumseal.statements.notes import RequestNotes
+from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, approval, subject
+from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.harness.emergency_org import team as team
+
+pytestmark = pytest.mark.slow
+
+
+def log_without_ending(team: EmergencyOrg, envelope: Envelope) -> None:
+    """Log a decision, but not the abort entry that should follow it."""
+    team.org.now = max(team.org.now, datetime.now(UTC).replace(microsecond=0))
+    asked = team.org.state.open_ceremonies[read_payload(envelope.payload, Rejection).request].request
+    team.org.force("statement", envelope.to_json(), asked)
+
+
+def cosign_all(team: EmergencyOrg) -> None:
+    team.org.cosign_checkpoint("alice pub")
+
+
+def is_due(team: EmergencyOrg, asked: Request) -> bool:
+    org = team.org
+    (own,) = deliveries_of(org.ceremony_state_of(asked), org.state, org.store, at=org.now + 2 * MINUTE)
+    return own.state is DeliveryState.PENDING and own.due is not None
+
+
+def test_reject_vetoes_the_real_request_although_a_canceled_decoy_is_kept_open(team: EmergencyOrg) -> None:
+    decoy = team.force("ci", on_behalf_of="rita", artifacts=(subject(content=b"decoy"),))
+    team.link.take = lambda envelope: log_without_ending(team, envelope)
+    team.run("bob", f"cancel widget@1.0 --yes --request {decoy.digest}", exit_code=None)
+    team.link.take = team.link.take_now
+    real = team.org.force_request("ci", on_behalf_of="alice")
+    cosign_all(team)
+    team.run("bob", f"{REJECT} --yes", exit_code=None)
+    assert team.org.ceremony_state_of(real).vetoed_by == {"bob"}
+
+
+def test_a_confirmed_reject_stops_the_emergency_although_a_vetoed_request_is_kept_open(
+    team: EmergencyOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    team.org.force_request("rita", artifacts=(subject(content=b"first try"),))
+    team.link.take = lambda envelope: log_without_ending(team, envelope)
+    team.run("bob", f"{REJECT} --yes", exit_code=None)
+    second = team.org.force_request("alice")
+    notes = RequestNotes(deadline=team.org.now + DAY, escalates=second.digest).to_json()
+    emergency = team.org.force_request("alice", "break-glass", notes=notes)
+    for name in "alice", "carol":
+        team.org.force("statement", approval(name, emergency, team.org.now, ALL).to_json(), emergency)
+    monkeypatch.setattr(team.link, "cosign", lambda _: None)
+    team.link.take = team.link.take_now
+    cosign_all(team)
+    team.run("bob", f"{REJECT} --yes", exit_code=None)
+    assert team.org.ceremony_state_of(second).vetoed_by == {"bob"}
+    team.org.wait(5 * MINUTE)
+    assert not team.org.ceremony_state_of(emergency).is_committed
+
+
+def test_an_expired_decoy_does_not_keep_reject_from_vetoing(
+    team: EmergencyOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    soon = team.org.now + 10 * MINUTE
+    team.force("ci", on_behalf_of="rita", expires=soon, notes=RequestNotes(deadline=soon).to_json())
+    team.org.force_request("alice")
+    monkeypatch.setattr(team.link, "cosign", lambda _: None)
+    team.run("bob", f"{REJECT} --yes", exit_code=None)
+    assert any(own.vetoed_by for own in team.ceremony_states())
+
+
+def test_cancel_is_too_late_if_the_emergency_is_committed_just_before_it(team: EmergencyOrg) -> None:
+    team.push()
+    team.run("carol", ESCALATE, "yes")
+    team.run("bob", APPROVE, "yes")
+
+    def commit_first(envelope: Envelope) -> None:
+        team.org.wait(MINUTE)
+        team.link.take_now(envelope)
+        cosign_all(team)
+
+    team.link.take = commit_first
+    answer = team.run("alice", "cancel widget@1.0", "yes", exit_code=None)
+    waited = team.run("alice", "wait --confirmed --timeout 0", exit_code=None)
+    assert team.ceremony_states()[1].is_committed
+    assert (answer.exit, waited.exit) == (3, 3)
+
+
+def test_cancel_does_not_promise_to_stop_the_delivery_of_a_detached_emergency(team: EmergencyOrg) -> None:
+    regular = team.push()
+    team.run("alice", ESCALATE, "yes")
+    team.run("bob", APPROVE, "yes")
+    team.org.wait(MINUTE)
+    emergency = team.ceremony_states()[1].request
+    team.org.force("abort", {"ending": "expired"}, regular)
+    cosign_all(team)
+    team.run("alice", "request widget@1.0", "yes")
+    refused = team.run("alice", "cancel widget@1.0", exit_code=3)
+    again = team.ceremony_states()[-1].request
+    assert again.digest[7:19] in refused.text
+
+    def take(envelope: Envelope) -> None:
+        team.link.take_now(envelope)
+        cosign_all(team)
+
+    team.link.take = take
+    answer = team.run("alice", f"cancel widget@1.0 --request {again.digest}", "yes", exit_code=None)
+    assert is_due(team, emergency)
+    assert "any delivery that has not started" not in answer.text
+    assert (answer.exit, "Too late" in answer.text) == (3, True)
+
+
+def test_replacing_the_files_ends_the_emergency_for_the_old_files(team: EmergencyOrg) -> None:
+    regular = team.push()
+    team.run("alice", ESCALATE, "yes")
+    emergency = team.ceremony_states()[1].request
+    team.org.force("abort", {"ending": "expired"}, regular)
+    team.run("alice", "request widget@1.0", "yes")
+    team.build(b"fixed")
+    team.run("alice", f"request widget@1.0 {ARTIFACT}", "yes")
+    assert team.org.ceremony_state_of(emergency).ending is EndReason.CANCELED
+
+
+def test_nothing_from_a_forged_job_request_is_copied_into_the_signed_emergency(team: EmergencyOrg) -> None:
+    notes = RequestNotes(deadline=team.org.now + DAY, download="https://evil.example/x", ticket="CHG-666")
+    team.force("ci", on_behalf_of="alice", notes=notes.to_json())
+    team.build(GOOD)
+    team.run("alice", f"{ESCALATE} {ARTIFACT} --yes")
+    signed = team.ceremony_states()[-1]
+    assert signed.request.signer == "alice"
+    assert not {"download", "ticket"} & {*(signed.request.notes or {})}
+
+
+def test_break_glass_does_not_call_an_aborted_request_a_regular_release(team: EmergencyOrg) -> None:
+    regular = team.push()
+
+    def abort_afterward(envelope: Envelope) -> None:
+        team.link.take_now(envelope)
+        team.org.force("abort", {"ending": "expired"}, regular)
+
+    team.link.take = abort_afterward
+    answer = team.run("alice", ESCALATE, "yes", exit_code=None)
+    assert (answer.exit, "No emergency was requested" in answer.text) == (3, True)

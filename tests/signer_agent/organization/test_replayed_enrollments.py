@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator cannot bring back a retired key by replaying a person's old, genuine enrollment."""
+
+import pytest
+
+from quorumseal.policy.key_confirmation import find_unconfirmed_keys
+from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.policy.proposal_builder import keyring_of
+from quorumseal.policy.team_changes import add_signer, remove_signers
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rpc.transport import PendingPolicyChanges
+from quorumseal.rules.proposals import open_enrollment, sign_proposal
+from signer_agent.organization.introductions import reply_of
+from signer_agent.signing.statements import now
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import names
+from tests.harness.grpc_org import enrollment_of
+from tests.harness.keys import key, secret
+from tests.policy.harness import context_of
+
+pytestmark = pytest.mark.slow
+
+
+def adopt(people: CliOrg, config: PolicyConfig | None, *enrolled: Envelope) -> None:
+    org = people.org
+    config = config or policy_config_of(org.state.root, org.state.policy)
+    options = PolicyEditOptions(new_keys_for=names("eve"))
+    proposal = draft_change(config, options, [*map(open_enrollment, enrolled)], context_of(org), at=now())
+    for name in "alice", "bob":
+        proposal = sign_proposal(proposal, secret(name), org.state)
+    org.adopt(proposal)
+
+
+def add_eve(people: CliOrg, enrolled: Envelope) -> None:
+    state = people.org.state
+    adopt(
+        people,
+        add_signer(state.root, state.policy, "eve", {"security"}, is_machine=False, has_agent=True),
+        enrolled,
+    )
+
+
+def serve(people: CliOrg, monkeypatch: pytest.MonkeyPatch, enrolled: Envelope) -> None:
+    pending = PendingPolicyChanges(
+        proposals=tuple(people.link.proposals[-1:]), enrollments=(enrolled,), invited=()
+    )
+    monkeypatch.setattr(people.link, "get_pending", lambda: pending)
+
+
+def test_reset_does_not_bring_back_a_retired_agent_key_without_a_reply(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    old_laptop = enrollment_of("eve", secret("eve/invitation"), agent_key="eve/oldlaptop")
+    add_eve(people, old_laptop)
+    adopt(people, None, enrollment_of("eve", secret("eve/invitation2")))  # The same SSH key, on a new laptop.
+    assert key("eve/oldlaptop") not in keyring_of(people.org.state.policy).keys_of("eve")
+    serve(people, monkeypatch, old_laptop)
+    assert "enrollment.unconfirmed" in people.run("alice", "team reset eve --yes", exit_code=None).text
+    assert not people.link.proposals
+
+    # An administrator who does not know that this is a reset needs a reply, too.
+    enrolled, state = [open_enrollment(old_laptop)], people.org.state
+    config, options = policy_config_of(state.root, state.policy), PolicyEditOptions(new_keys_for=names("eve"))
+    proposal = draft_change(config, options, enrolled, context_of(people.org), at=now())
+    assert find_unconfirmed_keys(proposal, state, enrolled, ()) == {"eve": {key("eve/oldlaptop")}}
+
+
+def test_a_reply_does_not_confirm_a_retired_signing_key_with_the_same_agent_key(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = enrollment_of("eve", secret("eve/invitation"), key="eve/retired")
+    add_eve(people, first)
+    adopt(
+        people, None, enrollment_of("eve", secret("eve/invitation2"))
+    )  # A new signing key, in the same home.
+    state = people.org.state
+    adopt(people, remove_signers(policy_config_of(state.root, state.policy), {"eve"}))
+    reply = reply_of("eve", (key("eve"), key("eve/witness")), people.org.state)  # Eve returns.
+    serve(people, monkeypatch, first)
+    people.run("alice", f"team add eve security --key {reply} --yes", exit_code=None)
+    assert not people.link.proposals
+    serve(people, monkeypatch, enrollment_of("eve", secret("eve/invitation3")))
+    people.run("alice", f"team add eve security --key {reply} --yes")
+    assert key("eve") in people.link.proposals[-1].policy.keys
