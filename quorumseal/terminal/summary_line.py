@@ -182,7 +182,10 @@ def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LIS
         you = " (you can approve)" if viewer.name in pending else ""
         return f"is waiting for {names_text(role.label for role in roles)}{you}"
     parts = (awaited_text(role.pending_approvers, role.missing, viewer) for role in roles)
-    return "is waiting " + ", and ".join(parts)
+    # If an approver has several roles, someone else can take their seat, and so free them for another role.
+    others = sorted({*pending}.difference(*(role.pending_approvers for role in roles)))
+    also = f" ({names_text(others, 'or', you=viewer.name, limit=limit)} can also approve)" if others else ""
+    return "is waiting " + ", and ".join(parts) + also
 
 
 def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:

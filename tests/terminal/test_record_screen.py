@@ -305,6 +305,18 @@ def test_counts_name_lists_and_durations_are_formatted_as_natural_english() -> N
     assert list(map(duration_text, durations)) == ["0 seconds", "90 seconds", "90 minutes", "3 days"]
 
 
+def test_the_summary_line_names_someone_who_would_free_an_approver_for_their_other_role() -> None:
+    roles = {"alice": "engineering", "bob": "engineering security", "carol": "release", "dan": "security"}
+    others = (member for member in POLICY.signers if member.name not in roles)
+    quorum = (need("engineering"), need("release"), need("security"))
+    org = org_with_findings(
+        signers=(*others, *(signer(name, held) for name, held in roles.items())),
+        rules=(rule("release", quorum, REQUESTER_ROLES), *POLICY.rules[1:]),
+    )
+    org.approve(org.submit_request(), "bob")
+    assert "is waiting for you, and for dan (alice can also approve)." in verdict_line(org.record(), CAROL)[1]
+
+
 def test_pending_approvers_are_grouped_by_role_in_the_summary_line() -> None:
     (org := org_with_findings()).submit_request()
     line = verdict_line(org.record(), CAROL)[1]
