@@ -92,8 +92,9 @@ def reply_of(name: str, keys: Sequence[Key], state: LogState) -> Reply:
 
 def draw_reply(screen: Screen, reply: Reply, state: LogState) -> None:
     """Tell the owner of new keys how to confirm them to the administrators."""
+    whom = "the others" if reply.name in state.root.persons else "them"
     screen.line(
-        f"The change must be signed by {root_text(state.root)}. Send each of them this line yourself:"
+        f"The change must be signed by {root_text(state.root)}. Send each of {whom} this line yourself:"
     )
     screen.command("", str(reply))
     screen.line("In a call, you can instead read them the 50 digits after your name.")

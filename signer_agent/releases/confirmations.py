@@ -95,6 +95,8 @@ class StopReport(Frozen, kw_only=True):
             screen.say(Severity.WAITING, text)
         elif self.subject and self.is_confirmed:
             screen.say(Severity.PROVED, f"Confirmed. The coordinator can no longer ignore {self.subject}.")
+        for caution in self.cautions:
+            screen.say(Severity.WARNING, caution)
         # During the initial setup, the report is empty and the agent has no log yet.
         colleagues = self.people & agent.state.policy.persons if self.people else frozenset()
         if self.people:
@@ -106,8 +108,6 @@ class StopReport(Frozen, kw_only=True):
             screen.say(Severity.WARNING, f"{self._missing_text(self.machines)} {advice}")
         if self.enough:
             screen.add(f"Any {self.enough} of these {len(self.people | self.machines)} would be enough.")
-        for caution in self.cautions:
-            screen.say(Severity.WARNING, caution)
         if colleagues:
             screen.command("Ask them to run: ", "quorumseal list")
         if self.people or self.machines:

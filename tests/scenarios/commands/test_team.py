@@ -87,6 +87,23 @@ def test_yes_accepts_no_spare_administrator_in_order_to_revoke_a_key(team: Proce
     assert "The new policy is now active" in team.sign_proposal("bob").text
 
 
+def test_a_wrong_passphrase_leads_to_a_reset_whose_reply_goes_to_the_other_administrators(
+    team: ProcessOrg,
+) -> None:
+    passphrase = team.create_organization().computer("bob") / "passphrase"
+    passphrase.touch(0o600)
+    passphrase.write_text("correct horse\n")
+    joined = team.confirm("bob", f"join {invite(team, 'alice', 'reset bob')} --passphrase-file {passphrase}")
+    assert "any 2 of alice, bob, and carol. Send each of the others this line" in joined.text
+    team.run("alice", f"team reset bob --key {joined.reply} --yes")
+    team.sign_proposal("carol")
+
+    passphrase.write_text("wrong horse\n")
+    refused = team.run("bob", f"request widget@1.0 {team.build('1.0')} --yes", exit_code=3)
+    assert refused.code == "key.passphrase"
+    assert "If you have forgotten it, ask an administrator to run: quorumseal team reset bob" in refused.text
+
+
 def test_a_reset_administrator_is_not_asked_for_the_lost_key(team: ProcessOrg) -> None:
     team.create_organization()
     assert "your own keys" in team.run("bob", "team reset bob --yes", exit_code=3).text

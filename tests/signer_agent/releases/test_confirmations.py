@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what the commands say about the confirmation of a stop, and which exit codes they return."""
 
+import re
 from datetime import timedelta
 from typing import Any
 
@@ -223,6 +224,8 @@ def test_replacing_enough_witnesses_warns_of_old_trust_files_and_lost_stops(
     lost = f"! Earlier stops may be lost. Have every member compare this verification code: {code}"
     assert (old_users in result.text, lost in result.text) == (is_weak_for_old_users, is_weak_for_old_users)
     assert ("! " in result.text, result.exit) == (is_weak_for_old_users, 0)
+    # Otherwise, "Ask them to run" would seem to refer to the users.
+    assert re.search("Tell them directly[^!]*Ask them to run", result.text)
 
 
 @pytest.mark.policy(log=SERVER, **with_targets(PYPI, veto_window=timedelta(0)))
