@@ -25,6 +25,17 @@ from tests.harness.waiting import eventually
 CONTAINER: Final = Path(__file__).resolve().parents[2] / "deploy" / "container"
 SERVICES: Final = yaml.safe_load((CONTAINER / "compose.yaml").read_text())["services"]
 PASSWORD: Final = secrets.token_hex(16)
+_LOCAL_OPTIONS: Final = """\
+default_bind 127.0.0.1
+skip_install_trust
+auto_https disable_redirects
+local_certs
+pki {
+    ca {
+        intermediate_lifetime 365d
+    }
+}"""
+_LONG_CERTIFICATE: Final = "tls {\nissuer internal {\nlifetime 180d\n}\n}"
 needs_caddy = pytest.mark.skipif(not shutil.which("caddy"), reason="the Caddyfile, for lack of caddy")
 
 
@@ -59,12 +70,12 @@ class Deployment:
     def running_caddy(self, password: str = PASSWORD) -> Iterator[None]:
         """Run Caddy with the shipped Caddyfile, and make the team's computers trust its certificate.
 
-        The password is hashed as in the guide. Only global options are added. They keep Caddy on loopback and
-        out of the system's trust store.
+        The password is hashed as in the guide. The added options only keep Caddy on loopback and out of
+        the system's trust store, and keep its certificate valid if a test advances the team's clock.
         """
         directory = self.team.computer("caddy")
-        local = "default_bind 127.0.0.1\nlocal_certs\nskip_install_trust\nauto_https disable_redirects"
-        text = (CONTAINER / "Caddyfile").read_text().replace("admin off", f"admin off\n{local}")
+        text = (CONTAINER / "Caddyfile").read_text().replace("admin off", f"admin off\n{_LOCAL_OPTIONS}")
+        text = text.replace("{$HOST} {", f"{{$HOST}} {{\n{_LONG_CERTIFICATE}")
         (directory / "Caddyfile").write_text(text)
         guide = (CONTAINER.parents[1] / "docs/how-to/deploy.md").read_text()
         (hashing,) = re.findall(r"caddy:2 (caddy hash-password.*)", guide)

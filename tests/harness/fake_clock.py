@@ -4,15 +4,15 @@
 import os
 import shutil
 import subprocess
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Final
 
 import pytest
 
 from tests.harness.process_org import ProcessOrg
 
-_SLEEP: Final = "import select, time\ntime.sleep = lambda seconds: select.select([], [], [], seconds)\n"
-"""Replaces ``time.sleep``, which fails with EINVAL if libfaketime 0.9.10 leaves the monotonic clock real."""
+_SITE_CUSTOMIZATION: Final = Path(__file__).with_name("shifted_clock_site.py")
 
 
 def set_clock(team: ProcessOrg, off: timedelta) -> None:
@@ -27,7 +27,7 @@ def set_clock(team: ProcessOrg, off: timedelta) -> None:
         return
     faketime = shutil.which("faketime") or pytest.skip("another clock, for lack of faketime")
     library = subprocess.check_output([faketime, "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
-    (directory / "sitecustomize.py").write_text(_SLEEP)
+    shutil.copy(_SITE_CUSTOMIZATION, directory / "sitecustomize.py")
     team.environment |= {
         "PYTHONPATH": os.pathsep.join(filter(None, [str(directory), os.environ.get("PYTHONPATH")])),
         "LD_PRELOAD": library.strip(),
@@ -43,7 +43,16 @@ def skip_time(team: ProcessOrg, span: timedelta) -> None:
     The PostgreSQL server keeps the real time, so a test that uses it must skip less than five minutes in
     total.
     """
-    file = team.computer("clock") / "off"
     team.stop()
-    set_clock(team, timedelta(seconds=int(file.read_text()) if file.exists() else 0) + span)
+    set_clock(team, _read_offset(team) + span)
     team.serve()
+
+
+def read_clock(team: ProcessOrg) -> datetime:
+    """Return the current time on the team's computers."""
+    return datetime.now(UTC) + _read_offset(team)
+
+
+def _read_offset(team: ProcessOrg) -> timedelta:
+    file = team.directory / "clock/off"
+    return timedelta(seconds=int(file.read_text()) if file.exists() else 0)

@@ -43,16 +43,17 @@ def run_job(team: ProcessOrg, provider: str, line: str, mint: Callable[[str], by
         (audience,) = parse_qs(urlsplit(head.split(" ")[1]).query)["audience"]
         return page(json.dumps({"count": 1, "value": mint(audience).decode()}).encode())
 
+    environment = team.environment
     with serving(give_token) as place:
         if provider == "gitlab":
             audience = team.run("runner", f"{line} --print-audience").out.strip()
-            team.environment = {"QUORUMSEAL_TOKEN": mint(audience).decode()}
+            team.environment = environment | {"QUORUMSEAL_TOKEN": mint(audience).decode()}
         else:
-            team.environment = {
+            team.environment = environment | {
                 "ACTIONS_ID_TOKEN_REQUEST_URL": f"http://{place}/token?api-version=2.0",
                 "ACTIONS_ID_TOKEN_REQUEST_TOKEN": "runner",
             }
         try:
             return team.run("runner", line, exit_code=None)
         finally:
-            team.environment = {}
+            team.environment = environment
