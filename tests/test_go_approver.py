@@ -22,12 +22,12 @@ def add_bob(org: ProcessOrg) -> None:
     """Add bob as the guide describes: with a classical key, and without making him a witness."""
     invitation = org.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
     options = "--home approver --new-key --classical --no-passphrase --json"
-    fingerprint = org.join("bob", invitation, options).json["agent_key"]
+    reply = org.join("bob", invitation, options).json["reply"]
     policy = org.run("alice", "policy show --toml").out
     policy = policy.replace("[witnesses]\n", '[witnesses]\nmembers = ["alice", "carol"]\n')
     policy = policy.replace("[people]\n", '[people]\nbob = ["security"]\n')
     (org.computer("alice") / "policy.toml").write_text(policy)
-    org.run("alice", f"policy edit policy.toml --key bob/{fingerprint} --yes")
+    org.run("alice", f"policy edit policy.toml --key {reply} --yes")
     org.sign_proposal("carol")
 
 

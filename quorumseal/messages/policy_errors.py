@@ -9,8 +9,8 @@ from quorumseal.policy.report_types import PolicyError
 
 _CORRECT: Final = "Correct the policy, and run the command again."
 _ASK_FOR_REPLY: Final = (
-    'Call {name}, and add --key with the line that their "join" or "key rotate" printed, or with '
-    "{name}/FINGERPRINT."
+    'Call {name}, and add --key with the line that their "join" or "key rotate" printed. For a phone or an '
+    "offline key, use {name}/FINGERPRINT."
 )
 _DO_NOT_SIGN: Final = "Do not sign this proposal, and warn the other signers."
 _LOWER: Final = "Add a member, or lower the threshold."
@@ -133,8 +133,8 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "enrollment_unconfirmed": ("Nobody has confirmed that the enrolled keys belong to {name}",
         _ASK_FOR_REPLY),
     "reply_insufficient": ("The fingerprint from {name} does not cover all of the proposal's new keys for "
-        "{name}", "The fingerprint must be that of a new key, and of a hybrid key if {name} has one. If you "
-        'used the whole line that "join" printed, do not sign, and warn the other administrators.'),
+        "{name}", 'Use the whole line that their "join" or "key rotate" printed. If you did, do not sign, '
+        "and warn the other administrators."),
     "confirmed_key_missing": ("The proposal does not list the key that you entered under the name {name}",
         "Check the line or fingerprint with {name} again. If it is correct, someone has replaced the keys, "
         "so warn the other administrators."),

@@ -10,7 +10,7 @@ because an administrator could copy it from there instead of asking the owner.
 
 import re
 from collections.abc import Collection, Mapping, Sequence, Set
-from itertools import permutations
+from itertools import product
 from typing import cast
 
 from quorumseal.frozen import Frozen, replace
@@ -44,11 +44,16 @@ def find_reply(text: str) -> Reply | None:
     return None
 
 
-def confirmed_among(name: str, keys: Collection[Key], replies: Collection[Reply]) -> set[Key]:
-    """Return those of a signer's keys whose fingerprint, alone or joint, is in a reply with that name."""
-    confirmed = {reply.fingerprint for reply in replies if reply.name == name}
-    pairs = (pair for pair in permutations(keys, 2) if confirmed and joint_fingerprint(*pair) in confirmed)
-    return {key for key in keys if fingerprint(key) in confirmed}.union(*pairs)
+def confirmed_among(
+    name: str, keys: Collection[Key], agent_key: Key | None, replies: Collection[Reply]
+) -> set[Key]:
+    """Return the keys that this signer's replies cover: a key alone, or a key along with the agent key."""
+    confirmed, agent_keys = (
+        {reply.fingerprint for reply in replies if reply.name == name},
+        [*filter(None, [agent_key])],
+    )
+    pairs = (pair for pair in product(keys, agent_keys) if joint_fingerprint(*pair) in confirmed)
+    return {key for key in (*keys, *agent_keys) if fingerprint(key) in confirmed}.union(*pairs)
 
 
 def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None:
@@ -56,7 +61,9 @@ def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None
     keyring, administrators = keyring_of(proposal.policy), proposal.root.signers if proposal.root else ()
     for reply in sorted(replies, key=str):
         in_root = (key for signer in administrators if signer.name == reply.name for key in signer.keys)
-        if not confirmed_among(reply.name, {*keyring.keys_of(reply.name), *in_root}, [reply]):
+        if not confirmed_among(
+            reply.name, {*keyring.keys_of(reply.name), *in_root}, keyring.agents.get(reply.name), [reply]
+        ):
             raise unsafe("confirmed_key_missing", name=reply.name)
 
 
@@ -70,41 +77,39 @@ def find_unconfirmed_keys(
 ) -> dict[str, set[Key]]:
     """Return, by name, the new keys for which neither a reply nor a valid key of the same signer vouches.
 
-    A reply counts only for a new key, because the policy shows everyone the fingerprints of the old keys.
-    An offline key has no enrollment, and so needs a reply of its own. ``enrollments`` must have verified
-    signatures. The old keys of the signers in ``lost`` vouch for nothing, because a thief may have them.
+    A reply confirms exactly the keys that it covers. An enrollment by invitation confirms nothing, because
+    the coordinator could replay an old one. Each key counts only for the purpose that its owner gave it.
+    ``enrollments`` must have verified signatures. The old keys of the signers in ``lost`` vouch for nothing,
+    because a thief may have them.
     """
     old, new = keyring_of(state.policy), keyring_of(proposal.policy)
     suspect = {key.id for key in proposal.policy.revoked_keys} | state.blocked - unblocks_of(proposal.policy)
     offline, unconfirmed = new_offline_keys(proposal.root or state.root, proposal.policy, state), {}
     for name in sorted({*new.signing, *dict(offline)}):
-        valid = {key for key in old.keys_of(name) if key.id not in suspect}
-        added = {*new.keys_of(name)} - {*old.keys_of(name)} | {key for owner, key in offline if owner == name}
-        missing = added - confirmed_among(name, {*added, *new.keys_of(name)}, replies)
-        # A joint fingerprint vouches for no third key, which could be from an old enrollment.
-        confirmed = {key for key in added if confirmed_among(name, [key], replies)}
+        signing, agent_key = new.signing.get(name, ()), new.agents.get(name)
+        valid = {key for key in old.keys_of(name) if key.id not in suspect and name not in lost}
+        confirmed = confirmed_among(name, signing, agent_key, replies)
         for enrollment in (enrollment for enrollment in enrollments if enrollment.name == name):
-            if _is_genuine(enrollment, confirmed, valid, valid if name in lost else {old.agents.get(name)}):
-                missing -= {*enrollment.keys}
-        if missing:
+            # The agent key cannot vouch, because it has no passphrase.
+            if enrollment.voucher != old.agents.get(name) and _is_vouched(enrollment, valid):
+                confirmed |= {*signing} & {enrollment.key} | {*enrollment.keys[1:]} & {agent_key}
+        missing = {*signing} - {*old.signing.get(name, ())} | {*new.keys_of(name)} - {*old.keys_of(name)}
+        own_offline = {key for owner, key in offline if owner == name}
+        if missing := missing - confirmed | own_offline - confirmed_among(name, own_offline, None, replies):
             unconfirmed[name] = missing
     return unconfirmed
 
 
-def _is_genuine(
-    enrollment: Enrollment, confirmed: Set[Key], valid: Set[Key], ignored: Set[Key | None]
-) -> bool:
-    """Return whether an enrollment lists a confirmed key, or a valid key of its signer vouches for it.
+def _is_vouched(enrollment: Enrollment, valid: Set[Key]) -> bool:
+    """Return whether one of its signer's valid keys vouches for an enrollment.
 
-    An enrollment by invitation thus always needs a reply, because the coordinator could replay an old one.
-    The old agent key cannot vouch, because it has no passphrase. If the signer has or gains a hybrid key, a
-    classical key alone is not enough for an agent's enrollment either. Otherwise, an attacker who forges
-    classical signatures could enroll hybrid keys of their own.
+    If the signer has or gains a hybrid key, a classical key alone is not enough for an agent's enrollment.
+    Otherwise, an attacker who forges classical signatures could enroll hybrid keys of their own.
     """
-    known = {*enrollment.keys} & confirmed | ({enrollment.voucher} & valid - ignored)
-    has_hybrid_proof = any(key.is_hybrid for key in known | ({*enrollment.keys} & valid))
+    has_hybrid_proof = any(key.is_hybrid for key in {enrollment.voucher, *enrollment.keys} & valid)
     involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *valid))
-    return bool(known) and (has_hybrid_proof or not involves_hybrid or enrollment.agent_key is None)
+    is_strong = has_hybrid_proof or not involves_hybrid or enrollment.agent_key is None
+    return enrollment.voucher in valid and is_strong
 
 
 def check_all_confirmed(unconfirmed: Collection[str], replies: Collection[Reply]) -> None:

@@ -336,9 +336,12 @@ def _choose(
         is_listed = {*enrollment.keys} <= {*old.keys_of(name)}
         if (is_vouched or is_invited) and not key_ids & barred and not is_listed:
             candidates[enrollment.keys] = enrollment
-    picked = [candidates[keys] for keys in candidates if confirmed_among(name, keys, options.confirmed)] or [
-        *candidates.values()
-    ]
+    replied = (
+        own
+        for own in candidates.values()
+        if confirmed_among(name, own.keys, own.agent_key, options.confirmed)
+    )
+    picked = [*replied] or [*candidates.values()]
     if len(picked) > 1 and (is_named or lacks_keys):
         raise PolicyError("enrollment.unconfirmed", "several_enrollments", name=name)
     return picked[0] if len(picked) == 1 else None

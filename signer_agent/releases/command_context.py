@@ -11,13 +11,14 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
+from quorumseal.kernel.tally import count
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of, load_ceremony
 from quorumseal.replay.discards import is_discarded
-from quorumseal.replay.escalation import has_link
-from quorumseal.rules.termination import find_end_reason
+from quorumseal.replay.escalation import has_link, is_called_off
+from quorumseal.replay.vetoes import lists_vetoes
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
@@ -113,12 +114,15 @@ class CommandContext:
 
         A request that signed statements have stopped is not open, even if the coordinator has not aborted it.
         """
-        state, history = self.agent.state, self.agent.history
+        history, distrusted = self.agent.history, self.agent.state.distrusted
 
         def with_ending(ceremony: CeremonyState) -> CeremonyState:
-            ending = ceremony.ending or find_end_reason(ceremony, state, history, at=state.witness_state.at)
-            is_stopped = ending in (EndReason.CANCELED, EndReason.REJECTED)
-            return replace(ceremony, ending=ending) if is_stopped else ceremony
+            if ceremony.ending:
+                return ceremony
+            tally, request = count(ceremony.ceremony, ceremony.policy), ceremony.request
+            is_stopped = tally.canceled_by or tally.vetoed_by or not lists_vetoes(request, history)
+            is_stopped = is_stopped or is_called_off(request, history, distrusted)
+            return replace(ceremony, ending=EndReason.CANCELED) if is_stopped else ceremony
 
         return group_open_requests([*map(with_ending, ceremonies_of(history, *release))])
 

@@ -19,6 +19,7 @@ from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
+from quorumseal.replay.escalation import escalates
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
@@ -227,16 +228,14 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
 
 
 def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[CeremonyState]:
-    """Yield the releases that a veto or a cancellation would have stopped, if it had been logged earlier."""
+    """Yield the releases that a veto or the user's cancellation would have stopped, had it come earlier."""
     for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
         stopped = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
         request, signed = stopped.request, stopped.decisions[-1]
         label = index_keys.released(request.product, request.version)
         for release in find_ceremonies(agent.history, label) if request.action.releases else ():
-            has_same_files = {*release.request.artifacts} == {*request.artifacts}
-            applies = is_veto(signed, stopped.ceremony) or (
-                is_cancellation(signed.decision) and has_same_files
-            )
+            is_own = is_cancellation(signed.decision) and signed.decision.signer == agent.settings.name
+            applies = is_veto(signed, stopped.ceremony) or (is_own and escalates(release.request, request))
             if applies and release.chain[-1].position < stop.position:
                 yield release
 

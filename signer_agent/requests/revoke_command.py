@@ -37,6 +37,7 @@ from signer_agent.requests.submission import (
 from signer_agent.review.approval import (
     DEFAULT_APPROVAL_OPTIONS,
     ApprovalOptions,
+    approved_roles,
     check_may_approve,
     confirm_checks,
     describe_approval,
@@ -145,11 +146,11 @@ def _join(
             agent.sync()
         if _is_approved(context, digests):
             break
-    has_own = find_same_request(agent, params, draft.request) is not None
-    if not (_is_approved(context, digests) or has_own or (is_approver and not _may_request(context, draft))):
-        own = send_request(agent, draft)
+    if not (_is_approved(context, digests) or (is_approver and not _may_request(context, draft))):
+        own = find_same_request(agent, params, draft.request) or send_request(agent, draft)
+        agent.resend(own)  # The request of an earlier run may not have reached the log.
         digests.append(own.digest)
-        if can_approve_as_requester(agent, own):
+        if can_approve_as_requester(agent, own) and not approved_roles(agent, own):
             approve_sent(agent, own, approval, review, comment)
             is_approver = True
     result = f"You {'approved' if is_approver else 'requested'} {subject}."

@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -12,7 +13,7 @@ from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.delivery import DeliveryState, deliveries_of
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, approval, subject
-from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, INDEX, REJECT, EmergencyOrg
 from tests.harness.emergency_org import team as team
 
 pytestmark = pytest.mark.slow
@@ -106,16 +107,15 @@ def test_cancel_does_not_promise_to_stop_the_delivery_of_a_detached_emergency(te
     refused = team.run("alice", "cancel widget@1.0", exit_code=3)
     again = team.ceremony_states()[-1].request
     assert again.digest[7:19] in refused.text
-
-    def take(envelope: Envelope) -> None:
-        team.link.take_now(envelope)
-        cosign_all(team)
-
-    team.link.take = take
-    answer = team.run("alice", f"cancel widget@1.0 --request {again.digest}", "yes", exit_code=None)
+    notes = RequestNotes(deadline=team.org.now + DAY, escalates=again.digest).to_json()
+    team.org.force(
+        "abort", {"ending": "void"}, team.force("ci", "break-glass", on_behalf_of="alice", notes=notes)
+    )
+    confirm_every_statement(team)
+    answer = team.run("alice", f"cancel widget@1.0 --request {again.digest}", "yes")
     assert is_due(team, emergency)
     assert "any delivery that has not started" not in answer.text
-    assert (answer.exit, "Too late" in answer.text) == (3, True)
+    assert "The bundle of the break-glass release stays valid" in answer.text
 
 
 def test_replacing_the_files_ends_the_emergency_for_the_old_files(team: EmergencyOrg) -> None:
@@ -149,3 +149,68 @@ def test_break_glass_does_not_call_an_aborted_request_a_regular_release(team: Em
     team.link.take = abort_afterward
     answer = team.run("alice", ESCALATE, "yes", exit_code=None)
     assert (answer.exit, "No emergency was requested" in answer.text) == (3, True)
+
+
+def confirm_every_statement(team: EmergencyOrg) -> None:
+    def take(envelope: Envelope) -> None:
+        team.link.take_now(envelope)
+        cosign_all(team)
+
+    team.link.take = take
+
+
+def release(team: EmergencyOrg) -> None:
+    team.push()
+    for name in "alice", "bob", "carol":
+        team.run(name, APPROVE, "yes")
+    cosign_all(team)
+
+
+def test_canceling_a_request_for_a_new_target_is_not_too_late(team: EmergencyOrg) -> None:
+    release(team)
+    targets = INDEX, replace(INDEX, name="second", location="pypi:other")
+    team.org.change(notes=replace(team.org.settings, targets=targets).to_json())
+    team.org.submit_request("rita")
+    confirm_every_statement(team)
+    team.run("rita", "cancel widget@1.0", "yes")
+    team.run("bob", "wait --confirmed --timeout 0")
+
+
+def test_a_thiefs_canceled_duplicate_does_not_make_a_colleagues_veto_too_late(team: EmergencyOrg) -> None:
+    team.ship()
+    team.org.submit_request("alice", version="2.0")
+    confirm_every_statement(team)
+    team.run("bob", "reject widget@2.0 --reason Malware. --yes")
+    team.org.cancel(team.org.submit_request("rita"), "rita")
+    cosign_all(team)
+    team.run("bob", "wait --confirmed --timeout 0")
+
+
+@pytest.mark.parametrize("line", [REJECT, "cancel widget@1.0"])
+def test_an_old_stop_is_not_reported_again_if_the_requesters_key_is_blocked(
+    team: EmergencyOrg, monkeypatch: pytest.MonkeyPatch, line: str
+) -> None:
+    old = team.org.force_request("rita", artifacts=(subject(content=b"first try"),))
+    team.link.take = lambda envelope: log_without_ending(team, envelope)
+    team.run("bob", line, "yes", exit_code=None)
+    monkeypatch.setattr(team.org, "submit", lambda envelope: team.org.force("note", envelope.to_json()))
+    team.org.block("rita", "rita")
+    cosign_all(team)
+    assert old.digest in team.org.state.open_ceremonies
+    assert "No release of widget 1.0 is waiting" in team.run("bob", line, exit_code=2).text
+
+
+def test_hold_does_not_report_a_request_that_is_not_in_the_log(team: EmergencyOrg) -> None:
+    release(team)
+    team.link.take = lambda _: None
+    team.run("bob", "hold widget@1.0 --reason Bad. --yes", exit_code=None)
+    theirs = team.org.submit_request("rita", "hold")
+
+    def swallow(envelope: Envelope) -> None:
+        if b"approv" in envelope.payload and theirs.digest in team.org.state.open_ceremonies:
+            team.org.force("abort", {"ending": "expired"}, theirs)
+
+    team.link.take = swallow
+    answer = team.run("bob", "hold widget@1.0 --reason Bad. --yes", exit_code=None)
+    assert answer.exit
+    assert "You requested" not in answer.text

@@ -11,7 +11,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.signers import Key
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.bootstrap import draft_first_policy
-from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.key_confirmation import Reply, check_all_confirmed, find_unconfirmed_keys
 from quorumseal.policy.policy_config import policy_config_of
@@ -121,7 +121,8 @@ def draft_edit(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> Pr
 
 
 def replies(name: str, *keys: Key) -> frozenset[Reply]:
-    return frozenset(Reply(name, fingerprint(confirmed)) for confirmed in keys)
+    """Return the reply for one key, or for a signing key and an agent key."""
+    return frozenset({Reply(name, joint_fingerprint(*keys) if keys[1:] else fingerprint(keys[0]))})
 
 
 def with_signatures(org: InMemoryOrg, proposal: Proposal, by: str = "alice bob") -> Proposal:

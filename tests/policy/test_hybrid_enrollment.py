@@ -60,7 +60,7 @@ def test_listed_keys_can_gain_second_keys_without_a_warning() -> None:
 def test_a_classical_key_alone_does_not_confirm_a_hybrid_key(signing: Key) -> None:
     org, forged = org_from_file(), dans(signing, hybrid("dan/2/witness"), key("dan"))
     assert UNCONFIRMED in error_of(lambda: draft_edit(org, forged, is_unattended=True))
-    compared = replies("dan", hybrid("dan/2/witness"))
+    compared = replies("dan", *forged.keys)
     proposal = draft_edit(org, forged, is_unattended=True, confirmed=compared)
     assert keyring_of(proposal.policy).keys_of("dan") == forged.keys
 

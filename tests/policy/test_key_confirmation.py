@@ -14,15 +14,18 @@ from quorumseal.policy.key_confirmation import (
     find_unconfirmed_keys,
     hide_keys,
 )
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.policy.proposal_review import review_change
 from quorumseal.policy.report_types import change, notice
+from quorumseal.rules.proposals import Enrollment
 from tests.harness.documents import names
 from tests.harness.keys import key
 from tests.policy.harness import context_of, draft_edit, enrollment, error_of, org_from_file, replies
 
 DIGITS = "00001-00002-00003-00004-00005-00006-00007-00008-00009-00010"
 EVE, ADD_EVE = enrollment("eve"), {"eve": names("security")}
-FROM_EVE = replies("eve", key("eve/witness"))
+FROM_EVE = replies("eve", *EVE.keys)
 
 
 @pytest.mark.parametrize(
@@ -41,19 +44,40 @@ def test_a_reply_needs_a_name_and_a_whole_fingerprint(text: str, reply: Reply | 
     assert reply is None or find_reply(str(reply)) == reply
 
 
-def test_one_fingerprint_confirms_all_keys_of_its_enrollment() -> None:
+def test_a_reply_confirms_exactly_the_keys_that_it_covers() -> None:
     org = org_from_file()
     proposal = draft_edit(org, EVE, add=ADD_EVE)
     assert find_unconfirmed_keys(proposal, org.state, [EVE], ()) == {"eve": {*EVE.keys}}
     assert find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE) == {}
-    assert find_unconfirmed_keys(proposal, org.state, [], FROM_EVE) == {"eve": {key("eve")}}
+    only_agent_key = replies("eve", key("eve/witness"))
+    assert find_unconfirmed_keys(proposal, org.state, [EVE], only_agent_key) == {"eve": {key("eve")}}
 
 
 def test_a_reply_does_not_confirm_a_thiefs_signing_key_next_to_the_real_agent_key() -> None:
     org = org_from_file()
     proposal = draft_edit(org, replace(EVE, key=key("eve/false")), add=ADD_EVE)
-    check_replies_listed(proposal, FROM_EVE)
-    assert find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE) == {"eve": {key("eve/false")}}
+    assert "under the name eve" in error_of(lambda: check_replies_listed(proposal, FROM_EVE))
+    assert key("eve/false") in find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE)["eve"]
+
+
+@pytest.mark.parametrize("real", [EVE, enrollment("dan/2", voucher="dan")])
+def test_a_proposer_cannot_make_the_agent_key_the_signing_key(real: Enrollment) -> None:
+    org, swapped = org_from_file(), replace(real, key=real.agent_key, agent_key=real.key)
+    proposal = draft_edit(org, swapped, add={real.name: names("security")})
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, [real], replies(real.name, *real.keys))
+    assert real.agent_key in unconfirmed[real.name]
+
+
+def test_a_newcomers_reply_does_not_confirm_the_agent_key_as_an_offline_key() -> None:
+    org = org_from_file()
+    config, agent_key = policy_config_of(org.state.root, org.state.policy), key("eve/witness")
+    config = replace(config, people={**config.people, **ADD_EVE}, root=config.root | {"eve"})
+    config, without = replace(config, offline_keys={"eve": (agent_key,)}), replace(EVE, agent_key=None)
+    proposal = draft_change(config, PolicyEditOptions(), [without], context_of(org), at=org.now)
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE)
+    assert agent_key in unconfirmed["eve"]
+    shown = hide_keys(review_change(proposal, context_of(org), at=org.now), unconfirmed)
+    assert fingerprint(agent_key) not in " ".join(map(change_text, shown.differences))
 
 
 def test_a_reply_does_not_confirm_the_same_keys_under_another_name() -> None:

@@ -246,7 +246,7 @@ def test_revoking_by_name_revokes_all_of_a_signers_current_and_former_keys() -> 
 
 def test_an_unattended_edit_refuses_a_key_that_only_the_coordinator_vouches_for() -> None:
     org, new, false = org_from_file(), enrollment("carol/2"), enrollment("carol/false")
-    read_out = replies("carol", key("carol/2"))
+    read_out = replies("carol", *new.keys)
     assert holds(draft_edit(org, SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
     org.block("carol", "alice bob")
     assert "Nobody has confirmed" in error_of(lambda: draft_edit(org, false, is_unattended=True))

@@ -155,12 +155,12 @@ class RecoveryScenario:
         self.back_up()
 
     def join(self, member: Member, invitation: str | None = None) -> str:
-        """Set up a new laptop, by default with the operator's invitation, and return its fingerprint."""
+        """Set up a new laptop, by default with the operator's invitation, and return the fingerprint."""
         if invitation is None:
             invitation = self.run(OPERATOR, f"coordinator invite {member.name} --json").json["invitation"]
         # The member confirms at the prompt. Asking a colleague for the code would update their replica.
         joined = self.run(member, f"join {invitation} {_NEW_LAPTOP_OPTIONS} --json", types_yes=True)
-        return str(joined.json["key"])
+        return str(joined.json["reply"]).split("/")[1]
 
     def issue_trust_file(self, member: Member, name: str) -> None:
         (self.machines.directory(CONSUMER) / name).write_text(self.run(member, "policy show --trust").out)

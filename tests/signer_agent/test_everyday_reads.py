@@ -9,7 +9,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
-from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import joint_fingerprint
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import awaited_signers
@@ -75,7 +75,7 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
     measure("policy show", "alice", "policy show --json")
     measure("policy keys", "alice", "policy show --keys")
     measure("reapprove", "alice", "request --reapprove --yes")
-    confirmed = f"--key {name}/{fingerprint(key(name))}"
+    confirmed = f"--key {name}/{joint_fingerprint(key(name), key(f'{name}/witness'))}"
     for change, whom, options in ("add", f"{name} security", confirmed), ("remove", name, ""):
         measure(change, "alice", f"team {change} {whom} {options} --yes")
         measure(f"sign {change}", "bob", f"policy sign {name_of(link.proposals[0])} {options} --yes")

@@ -20,8 +20,8 @@ def test_a_late_joiner_approves_a_new_release_and_revokes_an_old_release(tmp_pat
 
         invitation = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
         team.join("dave", invitation)
-        key = team.run("dave", "join --yes --json").json["key"]
-        team.run("alice", f"team add dave security --key dave/{key} --yes")
+        reply = team.run("dave", "join --yes --json").json["reply"]
+        team.run("alice", f"team add dave security --key {reply} --yes")
         team.sign_proposal("bob")
 
         team.release("3", approvers="dave bob carol")

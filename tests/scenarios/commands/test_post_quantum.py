@@ -138,7 +138,7 @@ def test_a_signer_with_an_ssh_key_loses_the_second_key_and_enrolls_again(team: P
     second.hardlink_to(team.computer("bob") / "new" / second.name)
     assert_bob_cannot_sign()  # The file now has a second key that the policy does not list.
 
-    team.run("alice", f"team reset bob --key bob/{again['key']} --yes")
+    team.run("alice", f"team reset bob --key {again['reply']} --yes")
     team.sign_proposal("carol")
     team.run("alice", f"request widget@3.0 {team.build('3.0')} --yes")
     team.run("bob", "approve widget@3.0 --home new --yes")

@@ -171,9 +171,9 @@ def test_an_existing_member_joins_a_new_log_and_keeps_the_pinned_root(team: Proc
 
 def test_a_new_signer_who_has_not_synced_since_being_added_can_join_a_new_log(team: ProcessOrg) -> None:
     invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
-    key = team.join("dave", invitation, "--new-key --no-passphrase --json").json["key"]
-    proposed = team.run("alice", f"team add dave engineering --key dave/{key} --yes --json")
-    team.run("bob", f"policy sign {proposed.json['proposal']} --key dave/{key} --yes")
+    reply = team.join("dave", invitation, "--new-key --no-passphrase --json").json["reply"]
+    proposed = team.run("alice", f"team add dave engineering --key {reply} --yes --json")
+    team.run("bob", f"policy sign {proposed.json['proposal']} --key {reply} --yes")
     team.run("bob", f"fetch --log {team.computer('next')}/log")
     team.stop()
     place = f"--address {team.address} --listen {team.address}"

@@ -61,7 +61,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     assert "needs a second person" in team.run("alice", "key block carol").text
     thiefs = team.run("carol", "key rotate --no-passphrase --yes --json").json["key"]
     line = team.run("bob", "key block carol --yes --json").json["invitation"]
-    new = team.join("carol-new", line, "--no-passphrase --json").json["key"]
+    new = team.join("carol-new", line, "--no-passphrase --json").json["reply"]
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
     assert "The assumed time of the theft is" in team.run("alice", "policy sign", exit_code=2).text
@@ -69,7 +69,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
         team.run("alice", "policy sign --yes", exit_code=3).code_and_cause
         == "enrollment.unconfirmed fingerprint"
     )
-    drafted = team.run("alice", f"policy sign --since {theft} --key carol/{new} --yes").text
+    drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
     assert ("Add new keys for carol." in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (
         True,
         False,
@@ -80,7 +80,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     assert (option, datetime.fromisoformat(f"{since}Z")) == ("--since", datetime.fromisoformat(theft))
     for doubt in "--since 2020-01-01", f"--key carol/{thiefs}":
         assert team.run("bob", f"policy sign {name} {doubt} --yes", exit_code=3).code == "proposal.unsafe"
-    signed = team.run("bob", f"{pasted} --key carol/{new} --yes --json").json
+    signed = team.run("bob", f"{pasted} --key {new} --yes --json").json
     assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
     assert (team.state("1.0"), team.state("1.1")) == ("approved", "revoked")
     team.release("1.2", approvers="bob carol-new")

@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.messages.formatting import format_log_verification_code
-from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -25,7 +25,7 @@ from tests.policy.harness import context_of
 
 pytestmark = pytest.mark.slow
 EVE = enrollment_of("eve", secret("eve/invitation"))
-FINGERPRINT = fingerprint(key("eve/witness"))
+FINGERPRINT = joint_fingerprint(key("eve"), key("eve/witness"))
 ELSEWHERE = Invitation(name="bob", organization="acme", address="elsewhere.example:7443", code=bytes(16))
 
 
