@@ -30,9 +30,10 @@ def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_comm
     assert address in people.run("rita", f"request widget@1.0 --image {address} --yes").text
     names = [subject.name for subject in people.ceremony_states()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
-    shown = people.run("alice", "approve widget@1.0 --yes").text
-    for part in (f"Images │ {address}", "widget, linux/arm64", "User: 1000"):
+    shown = people.run("alice", "review widget@1.0").text
+    for part in ("widget, linux/arm64", "User: 1000"):
         assert part in shown
+    assert f"Images │ {address}" in people.run("alice", "approve widget@1.0 --yes").text
     people.run("carol", "approve widget@1.0 --yes")
     people.org.cosign_checkpoint()
     fetched = people.run("rita", "fetch widget@1.0")

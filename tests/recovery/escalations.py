@@ -173,7 +173,7 @@ class _Escalation:
 
     def call_off(self, ending: _Ending) -> None:
         """Stop only the regular request, and then try to get the emergency approved and delivered."""
-        organization, requester = self._organization, self._requester
+        organization, requester, root_quorum = self._organization, self._requester, list[Member]()
         if ending is _Ending.VETO:
             answer = organization.attempt(
                 self._watchers[0], f"reject {self._release} --reason suspicious --yes"
@@ -188,7 +188,7 @@ class _Escalation:
             option = f"--request {self._find_request('release')}" if self._commit else ""
             organization.run(requester, f"cancel {self._release} {option} --yes")
         else:
-            root_quorum = organization.choose_root_quorum()
+            root_quorum = organization.choose_root_quorum()  # The requester can sign even while blocked.
             for blocker in self._colleague, self._ratifier:
                 organization.run(blocker, f"key block {requester.name} --yes")
             self._model.record_block(requester)

@@ -183,8 +183,8 @@ class _Attack:
             organization.issue_trust_file(signers[-1], "new-trust.json")
         elif stop.follows_release:
             command = "revoke" if stop is Stop.REVOCATION else "hold"
-            for signer in signers:
-                answer = organization.run(signer, f"{command} {release} --reason vulnerable --yes")
+            line = f"{command} {release} --reason vulnerable --yes"
+            *_, answer = (organization.run(signer, line) for signer in signers)
         else:
             request = coordinator.ceremonies()[-1].request.digest
             answer = organization.run(
