@@ -173,33 +173,38 @@ class _Escalation:
 
     def call_off(self, ending: _Ending) -> None:
         """Stop only the regular request, and then try to get the emergency approved and delivered."""
-        organization, requester, root_quorum = self._organization, self._requester, list[Member]()
-        if ending is _Ending.VETO:
-            answer = organization.attempt(
-                self._watchers[0], f"reject {self._release} --reason suspicious --yes"
-            )
-            is_too_late = answer.exit == ExitCode.REFUSED and f"revoke {self._release}" in answer.text
-            Invariant.PROCEDURES_SUCCEED.check(
-                "You vetoed" in answer.text and (is_too_late if self._commit else has_succeeded(answer)),
-                f"A veto must suggest a revocation if, and only if, the bundle stays valid: {answer.text}",
-            )
-        elif ending is _Ending.CANCELLATION:
+        if ending is _Ending.BLOCK:
+            self._block_requester()
+        elif ending is _Ending.VETO:
+            self._stop(self._watchers[0], f"reject {self._release} --reason suspicious", "You vetoed")
+        else:
             # After the commit, ``cancel`` refuses to guess that someone means only the ratification.
             option = f"--request {self._find_request('release')}" if self._commit else ""
-            organization.run(requester, f"cancel {self._release} {option} --yes")
-        else:
-            root_quorum = organization.choose_root_quorum()  # The requester can sign even while blocked.
-            for blocker in self._colleague, self._ratifier:
-                organization.run(blocker, f"key block {requester.name} --yes")
-            self._model.record_block(requester)
+            self._stop(self._requester, f"cancel {self._release} {option}", "You canceled")
+
+    def _stop(self, member: Member, command: str, result: str) -> None:
+        organization = self._organization
+        answer = organization.attempt(member, f"{command} --yes")
+        is_too_late = answer.exit == ExitCode.REFUSED and f"revoke {self._release}" in answer.text
+        Invariant.PROCEDURES_SUCCEED.check(
+            result in answer.text and (is_too_late if self._commit else has_succeeded(answer)),
+            f"The command must suggest a revocation if, and only if, the bundle stays valid: {answer.text}",
+        )
         self._check_called_off()
-        if ending is _Ending.VETO and self._commit:
-            # Until this revocation, ``wait --confirmed`` tells the vetoer that the veto came too late.
-            events.revoke(organization, self._commit, organization.choose_quorum())
+        if self._commit:
+            # Until this revocation, ``wait --confirmed`` tells the member that the stop came too late.
+            events.revoke(organization, self._commit, [self._colleague, self._requester, self._ratifier])
             self._model.delivered_emergencies.pop(self._version, None)
-        if ending is _Ending.BLOCK:
-            organization.change_policy(f"policy edit --unblock {requester.name}", root_quorum)
-            requester.is_blocked = False
+
+    def _block_requester(self) -> None:
+        organization, requester = self._organization, self._requester
+        root_quorum = organization.choose_root_quorum()  # The requester can sign even while blocked.
+        for blocker in self._colleague, self._ratifier:
+            organization.run(blocker, f"key block {requester.name} --yes")
+        self._model.record_block(requester)
+        self._check_called_off()
+        organization.change_policy(f"policy edit --unblock {requester.name}", root_quorum)
+        requester.is_blocked = False
 
     def _check_called_off(self) -> None:
         organization, promise = self._organization, Invariant.CALLED_OFF_EMERGENCIES_STOP

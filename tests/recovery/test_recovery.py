@@ -53,12 +53,13 @@ SITUATIONS: Final = {
     },
     306: {
         *("veto before an emergency's commit", "veto after an emergency's commit"),
-        *("policy change during the veto window", "policy change after an emergency's commit"),
+        "policy change after an emergency's commit",
     },
     312: {
         *("regular approval before an emergency's commit", "regular approval after an emergency's commit"),
         "delivery of an emergency",
     },
+    314: {"policy change during the veto window"},
 }
 """Every situation, under the seed of an everyday history that must cover it.
 
