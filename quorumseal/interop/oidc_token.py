@@ -149,7 +149,7 @@ def open_token(
         if (ci_account.host, ci_account.number) == (job.host, number):
             return VerifiedTagPush(person=ci_account.name, commit=commit, audience=audience)
     reason = f"The token is for account {number} at {job.host}, which is not listed in the policy"
-    raise _error(account, reason)
+    raise _error("account", reason)
 
 
 def fetch_keys(issuer: str) -> IssuerKeys:

@@ -38,7 +38,7 @@ def fingerprint(key: Key) -> str:
 
 def joint_fingerprint(signing_key: Key, agent_key: Key) -> str:
     """Return one fingerprint for a signing key and an agent key together."""
-    text = f"quorumseal keys {fingerprint(signing_key)} {fingerprint(agent_key)}"
+    text = f"Quorumseal joint fingerprint: {fingerprint(signing_key)} {fingerprint(agent_key)}"
     return "-".join(digit_groups(sha256(text.encode()).digest()[:_FINGERPRINT_BYTES]))
 
 

@@ -24,7 +24,7 @@ def test_a_ci_job_requests_a_release_with_only_an_oidc_token_and_people_approve_
         impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
         assert impostor.code == "coordinator.other_certificate"
         stranger = run_job(team, "github", line, lambda audience: issuer.mint(audience, actor_id="7"))
-        assert "The token's actor_id claim does not match what the policy allows" in stranger.text
+        assert "does not list the CI account of the person who pushed" in stranger.text
 
         # Send the same request again, obtaining the token in the other way.
         asked = [run_job(team, provider, line, issuer.mint) for provider in ("github", "gitlab")]
