@@ -145,8 +145,10 @@ class MemberDirectory:
 
 
 def _account_of(credential: EnrollmentCredential) -> str:
-    """Everyone whom a member invites shares one account. Otherwise, a thief could fill up the whole API."""
-    return f"invited by {credential.sponsor}" if credential.sponsor else f"invitation of {credential.name}"
+    """Everyone whom one key invites shares an account. Otherwise, a thief could fill up the whole API."""
+    return (
+        f"invited by {credential.sponsor_key}" if credential.sponsor else f"invitation of {credential.name}"
+    )
 
 
 def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:

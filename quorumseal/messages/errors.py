@@ -328,7 +328,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      'To see the value for --as-job, run "quorumseal doctor" on the coordinator.'),
     ("job.token account", "The policy does not list the CI account of the person who pushed the tag",
      "Let a listed person push it. To list an account, an administrator runs:",
-     "team roles NAME ROLES --account ID"),
+     "team roles NAME ROLE --account NUMBER"),
     ("job.token exp", "The job's token has expired, or a clock is wrong", "Run the job again."),
     ("job.token", "The token's {cause} claim does not match what the policy allows for this release", *_JOB),
     ("job.token", "The token does not identify a CI job that is allowed to request this release", *_JOB),

@@ -16,10 +16,12 @@ from typing import cast
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.signers import Key
 from quorumseal.policy.fingerprints import fingerprint, joint_fingerprint, read_fingerprint
+from quorumseal.policy.key_and_release_history import find_owners
 from quorumseal.policy.proposal_builder import keyring_of
 from quorumseal.policy.proposal_review import ProposalReview, new_offline_keys
 from quorumseal.policy.report_types import PolicyChange, PolicyError, change, notice, unsafe
 from quorumseal.replay.log_state import LogState
+from quorumseal.replay.log_store import LogHistory
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.statements.policy_settings import unblocks_of
 
@@ -45,31 +47,36 @@ def find_reply(text: str) -> Reply | None:
 
 
 def confirmed_among(
-    name: str, keys: Collection[Key], agent_key: Key | None, replies: Collection[Reply]
+    name: str, signing_keys: Collection[Key], agent_key: Key | None, replies: Collection[Reply]
 ) -> set[Key]:
-    """Return the keys that this signer's replies cover: a key alone, or a key along with the agent key."""
-    confirmed, agent_keys = (
-        {reply.fingerprint for reply in replies if reply.name == name},
-        [*filter(None, [agent_key])],
-    )
-    pairs = (pair for pair in product(keys, agent_keys) if joint_fingerprint(*pair) in confirmed)
-    return {key for key in (*keys, *agent_keys) if fingerprint(key) in confirmed}.union(*pairs)
+    """Return the keys that this signer's replies cover: a passkey, or a signing key with the agent key."""
+    pairs = product(signing_keys, [agent_key] if agent_key else [])
+    confirmed = (pair for pair in pairs if _has_replied(name, joint_fingerprint(*pair), replies))
+    passkeys = {
+        key for key in signing_keys if key.is_passkey and _has_replied(name, fingerprint(key), replies)
+    }
+    return passkeys.union(*confirmed)
+
+
+def _has_replied(name: str, digits: str, replies: Collection[Reply]) -> bool:
+    return any((reply.name, reply.fingerprint) == (name, digits) for reply in replies)
 
 
 def check_replies_listed(proposal: Proposal, replies: Collection[Reply]) -> None:
-    """Reject a proposal unless it lists the key of each reply under the name in that reply."""
+    """Reject a proposal unless it lists the keys of each reply under the name in that reply."""
     keyring, administrators = keyring_of(proposal.policy), proposal.root.signers if proposal.root else ()
     for reply in sorted(replies, key=str):
         in_root = (key for signer in administrators if signer.name == reply.name for key in signer.keys)
-        if not confirmed_among(
-            reply.name, {*keyring.keys_of(reply.name), *in_root}, keyring.agents.get(reply.name), [reply]
-        ):
+        keys = {*keyring.keys_of(reply.name), *in_root}
+        is_listed = confirmed_among(reply.name, keys, keyring.agents.get(reply.name), [reply])
+        if not is_listed and reply.fingerprint not in map(fingerprint, keys):
             raise unsafe("confirmed_key_missing", name=reply.name)
 
 
 def find_unconfirmed_keys(
     proposal: Proposal,
     state: LogState,
+    history: LogHistory,
     enrollments: Sequence[Enrollment],
     replies: Collection[Reply],
     *,
@@ -77,10 +84,10 @@ def find_unconfirmed_keys(
 ) -> dict[str, set[Key]]:
     """Return, by name, the new keys for which neither a reply nor a valid key of the same signer vouches.
 
-    A reply confirms exactly the keys that it covers. An enrollment by invitation confirms nothing, because
-    the coordinator could replay an old one. Each key counts only for the purpose that its owner gave it.
-    ``enrollments`` must have verified signatures. The old keys of the signers in ``lost`` vouch for nothing,
-    because a thief may have them.
+    A reply confirms exactly the keys that it covers. An enrollment confirms nothing if it is by invitation or
+    has a retired key, because the coordinator could replay an old one. Each key counts only for the purpose
+    that its owner gave it. ``enrollments`` must have verified signatures. The old keys of the signers in
+    ``lost`` vouch for nothing, because a thief may have them.
     """
     old, new = keyring_of(state.policy), keyring_of(proposal.policy)
     suspect = {key.id for key in proposal.policy.revoked_keys} | state.blocked - unblocks_of(proposal.policy)
@@ -92,10 +99,14 @@ def find_unconfirmed_keys(
         for enrollment in (enrollment for enrollment in enrollments if enrollment.name == name):
             # The agent key cannot vouch, because it has no passphrase.
             if enrollment.voucher != old.agents.get(name) and _is_vouched(enrollment, valid):
-                confirmed |= {*signing} & {enrollment.key} | {*enrollment.keys[1:]} & {agent_key}
-        missing = {*signing} - {*old.signing.get(name, ())} | {*new.keys_of(name)} - {*old.keys_of(name)}
-        own_offline = {key for owner, key in offline if owner == name}
-        if missing := missing - confirmed | own_offline - confirmed_among(name, own_offline, None, replies):
+                new_ids = {key.id for key in enrollment.keys} - {key.id for key in old.keys_of(name)}
+                if not find_owners(history, new_ids):
+                    confirmed |= {*signing} & {enrollment.key} | {*enrollment.keys[1:]} & {agent_key}
+        missing = {*signing} - {*old.signing.get(name, ())}
+        missing |= {agent_key} if agent_key and agent_key != old.agents.get(name) else set()
+        own_offline = (key for owner, key in offline if owner == name)
+        unreplied = {key for key in own_offline if not _has_replied(name, fingerprint(key), replies)}
+        if missing := missing - confirmed | unreplied:
             unconfirmed[name] = missing
     return unconfirmed
 

@@ -23,9 +23,10 @@ from quorumseal.policy.report_types import PolicyChange, PolicyNotice, notice
 from quorumseal.policy.retirement import describe_retirement, is_retirement
 from quorumseal.policy.satisfiability import indispensable_approvers, rules_for
 from quorumseal.proofs.signatures.dsse import Signature
-from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
+from quorumseal.replay.ceremony_state import ceremonies_of, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredEntry
+from quorumseal.rules.approval_renewal import survives
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import (
@@ -97,7 +98,7 @@ def review_change(
             *_warn_of_lost_hybrid_keys(root, policy, state),
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
             *find_holder_warnings(state.policy, policy, context.history),
-            *_warn_of_emergencies(state),
+            *_warn_of_ended_requests(proposal, context),
             *absences,
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
             *([notice("no_spare_administrator", names=necessary)] if leaves_no_spare else []),
@@ -258,24 +259,29 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
         yield notice("new_log_retires", inherited=inherited, retired=len(context.outcomes) - inherited)
     elif proposal.policy.log.origin != state.policy.log.origin:
         yield notice("new_log", inherited=inherited)
-    regular = (
-        found for found in state.open_ceremonies.values() if found.request.action is not Action.BREAK_GLASS
-    )
-    if releases := sorted({found.release for found in regular if not _was_approved_since(found, context)}):
+    if releases := _open_releases(proposal, context, can_resume=True):
         yield notice("requests_interrupted", releases=releases)
 
 
-def _was_approved_since(ceremony: CeremonyState, context: PolicyContext) -> bool:
-    """Return whether an open release request is obsolete, because another request for it was approved."""
-    request, opened = ceremony.request, ceremony.chain[0].position
-    return request.action is Action.RELEASE and any(
-        other.is_committed and other.request.action is Action.RELEASE and other.chain[-1].position > opened
-        for other in ceremonies_of(context.history, request.product, request.version)
-    )
+def _open_releases(proposal: Proposal, context: PolicyContext, *, can_resume: bool) -> list[str]:
+    """Return the versions with an open request, other than an emergency, that can or cannot be resumed."""
+    found = set[str]()
+    for ceremony in context.state.open_ceremonies.values():
+        request = ceremony.request
+        ceremonies = ceremonies_of(context.history, request.product, request.version)
+        if (
+            request.action is not Action.BREAK_GLASS
+            and survives(ceremony, ceremonies, proposal.policy) == can_resume
+        ):
+            found.add(ceremony.release)
+    return sorted(found)
 
 
-def _warn_of_emergencies(state: LogState) -> Iterator[PolicyNotice]:
-    """Warn about open break-glass requests, which cannot be resumed under a new policy."""
+def _warn_of_ended_requests(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Warn about the open requests that cannot be resumed under the new policy."""
+    state = context.state
+    if releases := _open_releases(proposal, context, can_resume=False):
+        yield notice("requests_ended", releases=releases)
     ending = (found for found in state.open_ceremonies.values() if found.request.action is Action.BREAK_GLASS)
     if releases := sorted({found.release for found in ending}):
         yield notice("emergencies_ended", releases=releases)

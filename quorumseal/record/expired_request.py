@@ -7,6 +7,7 @@ from datetime import datetime
 from quorumseal.frozen import Frozen
 from quorumseal.record.request_summary import RequestRecord
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.escalation import has_link
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.deadlines import KEEP_EXPIRED_FILES
 
@@ -34,7 +35,7 @@ def find_expired_request(
     first, until = releases[0].request, (main.ended_at or main.deadline) + KEEP_EXPIRED_FILES
     usable = {key.id for key in state.policy.keys} - state.blocked
     is_reusable = at < until and all(
-        not ceremony.has_rejection
+        (not ceremony.has_rejection or has_link(ceremony.request))
         and ceremony.ceremony.request_key.id in usable
         and set(ceremony.request.artifacts) == set(first.artifacts)
         for ceremony in releases

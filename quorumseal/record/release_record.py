@@ -134,13 +134,9 @@ class ReleaseRecord(Frozen):
     @property
     def open_requests(self) -> list[RequestRecord]:
         """The open requests as people see them. An emergency stands for its regular request too."""
-        still_open = [request for request in self.requests if request.is_open]
-        partners = {request.escalates: request for request in reversed(still_open) if request.escalates}
-        return [
-            own
-            for own in still_open
-            if own.digest not in partners and partners.get(own.escalates or "", own) is own
-        ]
+        still_open = _without_duplicates(self.requests)
+        partners = {request.escalates for request in still_open}
+        return [request for request in still_open if request.digest not in partners]
 
     def request(self, digest: str) -> RequestRecord:
         """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
@@ -231,12 +227,30 @@ def make_record(
         next_steps=(
             *_follow_up_steps(ceremony_state, verdict, requests, ceremonies, state),
             *_publish_steps(ceremony_state, deliveries, state),
-            *_open_request_steps(requests, by_digest, state),
+            *_open_request_steps(_without_duplicates(requests), by_digest, state),
             *_steps_after_policy_change(requests, ceremonies, state, history, at),
         ),
         deliveries=deliveries,
         expired_request=find_expired_request(main, ceremonies, state, at=at),
     )
+
+
+def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord]:
+    """Return the open requests, but only the most advanced of several that ask for the same thing.
+
+    Each supporter of a hold or revocation has a request of their own, and two people can escalate at once.
+    """
+
+    def purpose(request: RequestRecord) -> object:
+        stop = None if request.action.releases else (request.action, frozenset(request.files))
+        return stop or (request.action, request.escalates or request.digest)
+
+    still_open, best = [request for request in requests if request.is_open], dict[object, RequestRecord]()
+    for request in sorted(
+        still_open, key=lambda own: (bool(own.missing) and not own.pending_approvers, own.missing)
+    ):
+        best.setdefault(purpose(request), request)
+    return [request for request in still_open if best[purpose(request)] is request]
 
 
 def _with_ratification_deadline(request: RequestRecord, verdict: Verdict) -> RequestRecord:
@@ -291,7 +305,8 @@ def _choose_main(
             return True, not has_stopped, not request.is_open, not request.action.releases, is_second
         return False, list(_STATES).index(validity.condition)
 
-    return min(reversed(requests), key=rank)
+    shown = _without_duplicates(requests)
+    return min((own for own in reversed(requests) if not own.is_open or own in shown), key=rank)
 
 
 def _make_verdict(
@@ -347,7 +362,14 @@ def _follow_up_steps(
             ReleaseState.APPROVED,
             ReleaseState.LAPSED,
         ):
-            yield NextStep(requesters, PendingAction.RATIFY)
+            # Unless the rule counts requesters, only the author of the files can request them again.
+            first = next(
+                own.request for own in ceremonies if {*own.request.artifacts} == {*main.request.artifacts}
+            )
+            authors = tuple(
+                name for name in requesters if name in first.requesters and not rule.requester_counts
+            )
+            yield NextStep(authors or requesters, PendingAction.RATIFY)
     for waiting in state.cosignatures.commits:
         if waiting.request == main.request.digest and verdict.state is ReleaseState.NEEDS_WITNESS:
             absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))

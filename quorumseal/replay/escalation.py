@@ -75,21 +75,30 @@ def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -
     """
     if request.action is Action.BREAK_GLASS and not lists_vetoes(request, history):
         return True
-    regular = find_regular(request, history)
-    if regular is None:
+    if not (regulars := _find_regulars(request, history)):
         return has_link(request)
-    # After a policy change, the same requester continues the regular request under another digest.
-    continuations = (
+    tallies = (count(ceremony.ceremony, ceremony.policy) for ceremony in regulars)
+    is_stopped = any(tally.canceled_by or tally.vetoed_by or not tally.request_is_valid for tally in tallies)
+    return is_stopped or bool(requester_keys(regulars[0].ceremony) & distrusted)
+
+
+def stops_emergency(regular: Request, emergency: Request, history: LogHistory) -> bool:
+    """Return whether the cancellation of a regular request calls off an emergency."""
+    return any(ceremony.request == regular for ceremony in _find_regulars(emergency, history))
+
+
+def _find_regulars(request: Request, history: LogHistory) -> list[CeremonyState]:
+    """Return the regular request that a request escalates, and its continuations under later policies."""
+    regular = find_regular(request, history)
+    return [
         ceremony
-        for ceremony in ceremonies_of(history, request.product, request.version)
-        if ceremony.chain[0].position >= regular.chain[0].position
+        for ceremony in (ceremonies_of(history, request.product, request.version) if regular else ())
+        if regular
+        and ceremony.chain[0].position >= regular.chain[0].position
         and ceremony.request.action is Action.RELEASE
         and ceremony.request.requesters == regular.request.requesters
         and {*ceremony.request.artifacts} == {*request.artifacts}
-    )
-    tallies = (count(ceremony.ceremony, ceremony.policy) for ceremony in continuations)
-    is_stopped = any(tally.canceled_by or tally.vetoed_by or not tally.request_is_valid for tally in tallies)
-    return is_stopped or bool(requester_keys(regular.ceremony) & distrusted)
+    ]
 
 
 def barred_approvers(emergency: CeremonyState, regular: CeremonyState) -> set[str]:

@@ -117,6 +117,7 @@ def _find_waiting_release(context: CommandContext) -> ReleaseId:
     """Return the only release that waits for the signer's approval, or raise an error that lists them."""
     still_open = (own for own in context.agent.state.open_ceremonies.values() if own.request.action.releases)
     releases = [*dict.fromkeys(ReleaseId.of(own.request) for own in still_open if is_awaited(context, own))]
+    releases.sort(key=lambda release: not context.record(release).verdict.break_glass)
     if len(releases) == 1:
         return releases[0]
     if not releases:
@@ -124,4 +125,4 @@ def _find_waiting_release(context: CommandContext) -> ReleaseId:
         raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
     reason = f"{len(releases)} releases are waiting for you: {names_text(own.argument for own in releases)}"
     command = context.command(f"approve {releases[0].argument}")
-    raise UserFacingError("usage.arguments", reason, "To start with the oldest, run:", command=command)
+    raise UserFacingError("usage.arguments", reason, "To start with the most urgent, run:", command=command)

@@ -73,7 +73,9 @@ def _check_change(agent: Agent, path: str, lists: list[str], *, as_json: bool) -
     proposal = draft_checked(agent, config, PolicyEditOptions(), context)
     root, review = proposal.root or context.state.root, review_change(proposal, context, at=now())
     enrollments = open_enrollments(agent.transport.get_pending(), context.state)
-    review = hide_keys(review, find_unconfirmed_keys(proposal, context.state, enrollments, ()))
+    review = hide_keys(
+        review, find_unconfirmed_keys(proposal, context.state, context.history, enrollments, ())
+    )
     review = replace(review, warnings=(*review.warnings, *warn_of_classical_quorums(root, proposal.policy)))
     notes = notice_texts(describe_touch(root, proposal.policy))
     screen, copies = open_screen(as_json=as_json), {digest_of_list(listed): listed for listed in lists}

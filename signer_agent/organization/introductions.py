@@ -103,11 +103,11 @@ def draw_reply(screen: Screen, reply: Reply, state: LogState) -> None:
 def own_replies(agent: Agent) -> set[Reply]:
     """Return replies for the keys on this computer, which their owner does not need to confirm."""
     settings = agent.settings
-    keys = map(
-        find_key,
-        filter(None, (settings.key, settings.next_key, str(settings.agent_key), *settings.offline_keys)),
-    )
-    return {Reply(settings.name, fingerprint(key)) for key in keys if key}
+    agent_key = find_key(str(settings.agent_key))
+    signing = filter(None, map(find_key, filter(None, (settings.key, settings.next_key))))
+    digits = [joint_fingerprint(key, agent_key) for key in signing if agent_key]
+    digits += map(fingerprint, filter(None, map(find_key, settings.offline_keys)))
+    return {Reply(settings.name, own) for own in digits}
 
 
 def confirm_new_keys(
@@ -120,7 +120,9 @@ def confirm_new_keys(
 ) -> None:
     """Fail unless the owners have confirmed all new keys in a proposal, through ``--key`` or at a prompt."""
     replies, own = {*options.confirmed}, own_replies(agent)
-    find_missing = partial(find_unconfirmed_keys, proposal, state, enrollments, lost=options.new_keys_for)
+    find_missing = partial(
+        find_unconfirmed_keys, proposal, state, agent.history, enrollments, lost=options.new_keys_for
+    )
     unconfirmed, offline = (
         find_missing(own),
         new_offline_keys(proposal.root or state.root, proposal.policy, state),
@@ -129,7 +131,11 @@ def confirm_new_keys(
         offline_keys = {key for _, key in offline} & find_missing(replies | own).get(name, set())
         if keys - {key for _, key in offline} and all(reply.name != name for reply in replies):
             is_phone = all(key.is_passkey for key in keys)
-            replies.add(_ask_for_reply(screen, name, _PHONE if is_phone else _LINE))
+            replies.add(
+                _ask_for_reply(
+                    screen, name, _PHONE if is_phone else _LINE, is_own=name == agent.settings.name
+                )
+            )
         replies.update(_ask_for_reply(screen, name, _OFFLINE) for _ in offline_keys)
     check_replies_listed(proposal, replies)
     check_all_confirmed(find_missing(replies | own), replies)
@@ -143,9 +149,12 @@ def confirm_new_keys(
             draw_code(screen, heading, format_log_verification_code(state))
 
 
-def _ask_for_reply(screen: Screen, name: str, action: str) -> Reply:
+def _ask_for_reply(screen: Screen, name: str, action: str, *, is_own: bool = False) -> Reply:
     """Prompt until the user enters a reply with this name, or a fingerprint that the person reads aloud."""
-    while answer := ask(f"Call {name}, and {action}: "):
+    prompt = f"Call {name}, and {action}: "
+    if is_own and action is _LINE:
+        prompt = 'Paste the line that your own "join" or "key rotate" printed: '
+    while answer := ask(prompt):
         reply = find_reply(answer) or find_reply(f"{name}/{answer}")
         if reply and reply.name == name:
             return reply

@@ -42,7 +42,7 @@ from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.transport import PendingPolicyChanges
-from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
+from quorumseal.rules.approval_renewal import find_backlog, find_interrupted, is_from_job
 from quorumseal.rules.proposals import (
     Enrollment,
     Proposal,
@@ -212,7 +212,7 @@ def show_and_sign(
     renewal = f"Renew the policy, although it already lasts until {expiry_text(proposal.policy.expires)}."
     enrollments = open_enrollments(agent.transport.get_pending(), state)
     unconfirmed = find_unconfirmed_keys(
-        proposal, state, enrollments, own_replies(agent), lost=options.new_keys_for
+        proposal, state, agent.history, enrollments, own_replies(agent), lost=options.new_keys_for
     )
     draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
@@ -354,7 +354,7 @@ def report_proposal(
         report.draw(screen, agent)
         stale_signers = {member for other in competing for member in sponsors_of(other, state)}
         _draw_adopted(
-            agent, screen, review, has_new_root=proposal.root is not None, stale_signers=stale_signers
+            agent, screen, review, state, has_new_root=proposal.root is not None, stale_signers=stale_signers
         )
     elif is_claimed:
         screen.say(
@@ -392,7 +392,13 @@ def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
 
 
 def _draw_adopted(
-    agent: Agent, screen: Screen, review: ProposalReview, *, has_new_root: bool, stale_signers: set[str]
+    agent: Agent,
+    screen: Screen,
+    review: ProposalReview,
+    before: LogState,
+    *,
+    has_new_root: bool,
+    stale_signers: set[str],
 ) -> None:
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
@@ -408,15 +414,18 @@ def _draw_adopted(
     if has_new_root:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", trust_update_command("trust.json", status_url_of(agent.state.policy)))
-    _draw_interrupted(agent, screen)
+    _draw_interrupted(agent, screen, before)
     if review.invalidated:
         screen.command("To reapprove the invalid releases:", agent.home.command("request --reapprove"))
 
 
-def _draw_interrupted(agent: Agent, screen: Screen) -> None:
+def _draw_interrupted(agent: Agent, screen: Screen, before: LogState) -> None:
     """Tell the user how to resume the open requests that the new policy interrupted."""
     interrupted = find_interrupted(agent.state, agent.history, at=now())
-    if lost := [ceremony_state.release for ceremony_state, is_resumable in interrupted if not is_resumable]:
+    just_ended = (
+        own for own, resumes in interrupted if not resumes and own.request.digest in before.open_ceremonies
+    )
+    if lost := sorted({own.release for own in just_ended if own.request.action is not Action.BREAK_GLASS}):
         screen.say(
             Severity.WARNING,
             f"These interrupted requests cannot be resumed, so they must be made again: {names_text(lost)}.",
@@ -429,8 +438,12 @@ def _draw_interrupted(agent: Agent, screen: Screen) -> None:
         requesters = sorted({ceremony.request.signer for ceremony in resumable if not is_from_job(ceremony)})
         if requesters:
             screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
-        if any(ceremony_state.decisions for ceremony_state in resumable):
-            screen.command("Then ask everyone who had approved to run:", "quorumseal approve --reapprove")
+    if any(own.decisions for own in resumable):
+        screen.command("Then ask everyone who had approved to run:", "quorumseal approve --reapprove")
+    elif names := sorted(find_backlog(agent.state, agent.history, at=now()).to_renew):
+        screen.command(
+            f"To renew their approvals, ask {names_text(names)} to run:", "quorumseal approve --reapprove"
+        )
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:

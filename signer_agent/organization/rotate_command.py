@@ -150,7 +150,7 @@ def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, 
 def _draw_enrolled(agent: Agent, state: LogState, source: str, reply: Reply, *, is_spare: bool) -> None:
     screen = open_screen(as_json=False)
     screen.say(Severity.WAITING, f"The new key is enrolled. It must be approved by {root_text(state.root)}.")
-    screen.add("Read the fingerprints of the new key and the agent key to the administrators.")
+    screen.add("The administrators may call you to compare the fingerprints that their screens show.")
     screen.command("If their agents ask for a line from you, send them this one:", str(reply))
     if is_spare:
         screen.add(f"Store the spare key separately from this computer: {shell_quote(source)}")

@@ -146,7 +146,7 @@ def _check_key_owners_named(agent: Agent, proposal: Proposal, options: PolicyEdi
     Otherwise, a thief could rotate a stolen key, and wait for someone's ``--yes`` to propose the new key.
     """
     named = {reply.name for reply in options.confirmed}
-    unconfirmed = find_unconfirmed_keys(proposal, agent.state, (), own_replies(agent))
+    unconfirmed = find_unconfirmed_keys(proposal, agent.state, agent.history, (), own_replies(agent))
     check_all_confirmed([name for name in unconfirmed if name not in named], ())
 
 

@@ -19,6 +19,7 @@ from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonie
 from quorumseal.replay.discards import is_discarded
 from quorumseal.replay.escalation import has_link, is_called_off
 from quorumseal.replay.vetoes import lists_vetoes
+from quorumseal.rules.pending_approvers import count_at_best
 from quorumseal.statements.calendar import Duration, read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
@@ -122,6 +123,8 @@ class CommandContext:
             tally, request = count(ceremony.ceremony, ceremony.policy), ceremony.request
             is_stopped = tally.canceled_by or tally.vetoed_by or not lists_vetoes(request, history)
             is_stopped = is_stopped or is_called_off(request, history, distrusted)
+            if ceremony.has_rejection and not count_at_best(ceremony.ceremony, frozenset()).is_approved:
+                is_stopped = True
             return replace(ceremony, ending=EndReason.CANCELED) if is_stopped else ceremony
 
         return group_open_requests([*map(with_ending, ceremonies_of(history, *release))])

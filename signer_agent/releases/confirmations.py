@@ -13,13 +13,13 @@ from typing import Final
 from quorumseal.errors import ExitCode, exit_code_of
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import EntryType
-from quorumseal.kernel.policy import Policy, ReleaseKey
+from quorumseal.kernel.policy import Action, Policy, ReleaseKey
 from quorumseal.kernel.statements import Rejection
 from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
-from quorumseal.replay.escalation import escalates
+from quorumseal.replay.escalation import stops_emergency
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
@@ -233,11 +233,17 @@ def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[Cer
         stopped = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
         request, signed = stopped.request, stopped.decisions[-1]
         label = index_keys.released(request.product, request.version)
-        for release in find_ceremonies(agent.history, label) if request.action.releases else ():
-            is_own = is_cancellation(signed.decision) and signed.decision.signer == agent.settings.name
-            applies = is_veto(signed, stopped.ceremony) or (is_own and escalates(release.request, request))
-            if applies and release.chain[-1].position < stop.position:
-                yield release
+        found = find_ceremonies(agent.history, label) if request.action.releases else []
+        releases = [release for release in found if release.chain[-1].position < stop.position]
+        if is_veto(signed, stopped.ceremony):
+            yield from releases
+        elif is_cancellation(signed.decision) and signed.decision.signer == agent.settings.name:
+            is_ratified = any(release.request.action is Action.RELEASE for release in releases)
+            yield from (
+                own
+                for own in releases
+                if not is_ratified and stops_emergency(request, own.request, agent.history)
+            )
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

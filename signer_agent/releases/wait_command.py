@@ -140,13 +140,22 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
 def _check_own_stops(agent: Agent, own: Mapping[str, Path]) -> None:
     """Raise an error if a stop that the user has signed is not in effect."""
     for digest, file in own.items():
-        if (stop := find_effect(digest, agent.history)) is None or find_overtaken_veto(agent, [stop]):
-            raise UserFacingError(
-                "log.withheld",
-                f"Your {file.read_text(errors='replace')} has not taken effect, or came too late",
-                "If it lacks no signature, tell your colleagues directly. If you no longer want it, run:",
-                command=f"rm {shell_quote(str(file))}",
+        stop, what = find_effect(digest, agent.history), file.read_text(errors="replace")
+        if stop is None:
+            reason, advice = (
+                "has not taken effect",
+                "If it lacks no signature, tell your colleagues directly.",
             )
+        elif release := find_overtaken_veto(agent, [stop]):
+            revoke = agent.home.command(f"revoke {release} --reason TEXT")
+            reason, advice = "came too late", f'To stop the release, run "{revoke}".'
+        else:
+            continue
+        next_step, command = (
+            f"{advice} If you no longer want to stop it, run:",
+            f"rm {shell_quote(str(file))}",
+        )
+        raise UserFacingError("log.withheld", f"Your {what} {reason}", next_step, command=command)
 
 
 def _sync(context: CommandContext, end: float, seconds: float) -> None:

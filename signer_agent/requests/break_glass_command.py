@@ -6,7 +6,7 @@ both requests at one prompt. If a colleague has already escalated, it approves t
 """
 
 from argparse import ArgumentParser
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from tempfile import mkdtemp
 from typing import Final
 
@@ -17,6 +17,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.replay.escalation import escalates
 from quorumseal.replay.extensions_and_reports import who_may_extend
 from quorumseal.rpc.artifact_transfer import upload_release
 from quorumseal.statements.notes import Extension, require_readable
@@ -111,7 +112,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     with open_context(options) as context, private_directory() as directory:
         while (exit_code := _break_glass(context, options, mkdtemp(dir=directory))) is None:
-            context.screen.say(Severity.WARNING, "Nothing was signed yet, because a colleague was faster.")
+            context.screen.say(
+                Severity.WARNING, "You have not approved an emergency yet, because a colleague was faster."
+            )
         return exit_code
 
 
@@ -259,12 +262,36 @@ def _escalate(
             result = f"You approved {params.release} as a regular release."
             return finish_request(context, params, linked, result)
     request = send_request(agent, _link(draft, linked))
+    if not options.yes and _yield_to_earlier(
+        context, params, before, request, linked if regular_draft else None
+    ):
+        return None
     if approval:
         approve_sent(agent, request, approval, review, comment)
     _extend(context, linked, request)
     accepted = describe_accepted_warnings(review.warnings) if approval else ""
     result = f"You requested {'and approved ' if approval else ''}{describe_request(request)}{accepted}."
     return finish_request(context, params, request, result)
+
+
+def _yield_to_earlier(
+    context: CommandContext,
+    params: RequestParams,
+    before: Container[str],
+    emergency: Request,
+    own_regular: Request | None,
+) -> bool:
+    """Cancel the user's new emergency if a colleague's reached the log just before it, and return True."""
+    still_open = [own for group in context.open_groups(params.release) for own in group]
+    new = (own for own in still_open if own.request.digest not in before and _matches(own.request, params))
+    emergencies = (own for own in new if own.request.action is Action.BREAK_GLASS)
+    first = min(emergencies, key=lambda own: own.chain[0].position, default=None)
+    if first is None or first.request.signer == context.name:
+        return False
+    ended = own_regular if own_regular and not escalates(first.request, own_regular) else emergency
+    surplus = (own for own in still_open if own.request.digest == ended.digest)
+    cancel_replaced(context.agent, replace(params, replaces=tuple(surplus)))
+    return True
 
 
 def _open_requests(context: CommandContext, params: RequestParams) -> dict[str, Request]:

@@ -5,8 +5,8 @@ The new request carries the signature of a person who did not build the files, a
 checks prevent an attacker from getting that signature by planting a request and letting it expire. The
 attacker may be a thief with a stolen key, or a malicious coordinator, which holds the key of every CI job.
 
-Every earlier request for the version must list the same files. The files therefore come from whoever made the
-first request, no matter who repeated or escalated it later.
+Unless an emergency has released the files, every earlier request for the version must list the same files.
+The files therefore come from whoever first requested them, no matter who repeated or escalated that request.
 """
 
 from collections.abc import Sequence
@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.replay.escalation import escalates
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
@@ -40,16 +41,23 @@ def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> Cer
     if not earlier:
         next_step = f"{suggest_release(agent, release)}List the files, or their directory, after the release."
         raise UserFacingError("usage.arguments", f"No files were specified for {release}", next_step)
+    since = 0
+    if shipped := [ceremony for ceremony in earlier if ceremony.is_committed]:
+        # A quorum has released these files despite all earlier objections, and no others can be ratified.
+        earlier = [own for own in earlier if {*own.request.artifacts} == {*shipped[-1].request.artifacts}]
+        since = shipped[-1].chain[-1].position
     first = earlier[0]
     if obstacle := (
-        _find_objection(agent, earlier)
+        _find_objection(agent, earlier, since)
         or _find_untrusted_requester(agent, earlier)
         or _find_unproved_job(agent, first)
         or _find_other_author(agent, earlier, yes=yes)
     ):
         reason = f"The earlier files of {release} cannot be reused, because {obstacle}"
         next_step = "List your own copies of the files after the release."
-        if first.request.on_behalf_of is not None:
+        if shipped:
+            next_step = "List your own copies of the files that were released, after the release."
+        elif first.request.on_behalf_of is not None:
             next_step = "Rerun the CI job, or list your own copies of the files after the release."
         raise UserFacingError("usage.arguments", reason, next_step)
     return first
@@ -60,10 +68,15 @@ def describe_origin(reused: CeremonyState) -> str:
     return f"The request by {describe_requester(reused.request)} on {time_text(reused.chain[0].entry.at)}"
 
 
-def _find_objection(agent: Agent, earlier: Sequence[CeremonyState]) -> str | None:
+def _find_objection(agent: Agent, earlier: Sequence[CeremonyState], since: int) -> str | None:
+    """Rejections count from the log position ``since`` on, unless they oppose only an escalation."""
     for ceremony in earlier:
         request = ceremony.request
-        if ceremony.has_rejection or agent.outbox.lost_rejections(request):
+        is_recent = ceremony.chain[-1].position > since
+        is_escalation = any(escalates(request, other.request) for other in earlier)
+        if (ceremony.has_rejection and is_recent and not is_escalation) or agent.outbox.lost_rejections(
+            request
+        ):
             return "a request for this version was rejected or canceled"
         if set(request.artifacts) != set(earlier[0].request.artifacts):
             return "the requests for this version list different files"

@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 
 from quorumseal.kernel.policy import ReleaseKey
-from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, need
+from quorumseal.proofs.signatures.dsse import Envelope
+from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, need, subject
 from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
 from tests.harness.emergency_org import team as team
 from tests.harness.in_memory_org import witnessed_log
@@ -320,3 +321,68 @@ def test_an_emergency_that_lacks_a_targets_file_says_that_it_will_not_go_there(t
     text = team.run("alice", f"{ESCALATE} other.zip", "yes").text
     assert "NOT be published to index (pypi:widget), because the release lacks a file" in text
     assert team.summary() == ["break-glass alice open"]
+
+
+@pytest.mark.parametrize("has_request", [True, False])
+def test_the_loser_of_a_race_to_the_log_approves_the_winners_emergency(
+    team: EmergencyOrg, has_request: bool
+) -> None:
+    regular = team.push() if has_request else None
+    team.build(GOOD)
+
+    def let_rita_win(envelope: Envelope) -> None:
+        if b'"break-glass"' in envelope.payload:
+            team.link.take = team.link.take_now
+            team.escalate(regular or team.org.submit_request("rita"))
+        team.link.take_now(envelope)
+
+    team.link.take = let_rita_win
+    text = team.run("bob", f"{ESCALATE} {ARTIFACT}", "yes", "yes").text
+    assert "a colleague was faster" in text
+    assert "--request" not in text
+    assert [line for line in team.summary() if line.endswith("open")] == [
+        "release bob open",
+        "break-glass bob open",
+    ]
+
+
+def test_the_screens_show_the_veto_window_of_whichever_emergency_has_its_quorum(team: EmergencyOrg) -> None:
+    regular = team.push()
+    first, _ = team.escalate(regular), team.escalate(regular, "alice")
+    for name in "alice", "bob":
+        team.run(name, f"{APPROVE} --yes --request {first.digest}")
+    for line in "list", "show widget@1.0":
+        text = team.run("carol", line, exit_code=None).text
+        assert "unless someone vetoes it" in text
+        assert "needs approval now" not in text
+    assert team.run("carol", REJECT, "yes", exit_code=None).text.count("To veto only the emergency") == 1
+
+
+def test_an_emergency_can_be_ratified_although_an_earlier_one_was_vetoed(team: EmergencyOrg) -> None:
+    team.org.cancel(team.org.submit_request("rita", artifacts=(subject(content=b"wrong"),)), "rita")
+    regular = team.push()
+    team.run("bob", f"{REJECT} --yes --request {team.escalate(regular).digest}", exit_code=None)
+    accept = "--accept-warnings vetoed-version --reason Fixed."
+    team.run("alice", f"break-glass widget@1.0 {accept}", "yes")
+    team.run("carol", f"{APPROVE} {accept}", "yes")
+    team.org.wait(MINUTE)
+    team.org.cosign_checkpoint("pub")
+    team.org.force("abort", {"ending": "expired"}, regular)
+    assert "To request the ratification: quorumseal request widget@1.0" in team.run("alice", "list").text
+    team.run("alice", "request widget@1.0 --no-approve", "yes")
+    assert team.summary()[-1] == "release open"
+
+
+def test_the_supporters_of_a_revocation_see_one_request_and_its_opponent_gets_every_id(
+    team: EmergencyOrg,
+) -> None:
+    team.push()
+    for name in "alice", "bob", "carol":
+        team.run(name, APPROVE, "yes")
+    team.org.cosign_checkpoint("pub")
+    team.run("alice", "revoke widget@1.0 --reason Bad.", "yes")
+    text = team.run("bob", "revoke widget@1.0 --reason 'Me too.'", "yes").text.partition("You approved")[2]
+    assert text.count("The revocation of widget 1.0 is waiting") == 1
+    assert "Call carol and ask" in text
+    team.run("rita", "hold widget@1.0 --reason Unsure.", "yes")
+    assert team.refused("carol", REJECT, exit_code=3).text.count("add --request") == 3

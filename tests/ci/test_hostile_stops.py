@@ -12,7 +12,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.delivery import DeliveryState, deliveries_of
 from quorumseal.statements.notes import RequestNotes
-from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, approval, subject
+from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, approval, names, subject
 from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, INDEX, REJECT, EmergencyOrg
 from tests.harness.emergency_org import team as team
 
@@ -214,3 +214,33 @@ def test_hold_does_not_report_a_request_that_is_not_in_the_log(team: EmergencyOr
     answer = team.run("bob", "hold widget@1.0 --reason Bad. --yes", exit_code=None)
     assert answer.exit
     assert "You requested" not in answer.text
+
+
+def test_canceling_a_replayed_request_is_too_late_if_the_emergency_is_committed_first(
+    team: EmergencyOrg,
+) -> None:
+    first = team.push()
+    team.run("carol", ESCALATE, "yes")
+    team.run("bob", APPROVE, "yes")
+    team.org.force("abort", {"ending": "expired"}, first)
+    team.force("ci", on_behalf_of="alice", notes=first.notes)
+
+    def commit_first(envelope: Envelope) -> None:
+        team.org.wait(MINUTE)
+        team.link.take_now(envelope)
+        cosign_all(team)
+
+    team.link.take = commit_first
+    assert "This also ends the break-glass" in team.run("alice", "cancel widget@1.0", "yes", exit_code=3).text
+    assert (
+        "quorumseal revoke widget@1.0" in team.run("alice", "wait --confirmed --timeout 0", exit_code=3).text
+    )
+
+
+@pytest.mark.policy(regular={"veto": names("engineering")})
+def test_an_old_rejection_that_made_the_quorum_impossible_is_not_reported_again(team: EmergencyOrg) -> None:
+    team.org.force_request("rita", artifacts=(subject(content=b"first try"),))
+    team.link.take = lambda envelope: log_without_ending(team, envelope)
+    team.run("bob", f"{REJECT} --yes", exit_code=None)
+    cosign_all(team)
+    assert "No release of widget 1.0 is waiting" in team.run("bob", f"{REJECT} --yes", exit_code=2).text

@@ -22,6 +22,7 @@ PLACEHOLDERS: Final = {
     "DATE": "2027-01-04",
     "ID": "0123456789ab",
     "NAME": "alice",
+    "NUMBER": "583231",
     "PRODUCT": "widget",
     "QUERY": "releases",
     "RELEASE": "widget@1.0",

@@ -115,7 +115,7 @@ def draft_edit(org: InMemoryOrg, *enrollments: Enrollment, **options: Any) -> Pr
     proposal = draft_change(config, edit, enrollments, context_of(org), at=org.now)
     if edit.is_unattended:
         check_all_confirmed(
-            find_unconfirmed_keys(proposal, org.state, enrollments, edit.confirmed), edit.confirmed
+            find_unconfirmed_keys(proposal, org.state, org.store, enrollments, edit.confirmed), edit.confirmed
         )
     return proposal
 

@@ -21,7 +21,15 @@ from quorumseal.policy.report_types import change, notice
 from quorumseal.rules.proposals import Enrollment
 from tests.harness.documents import names
 from tests.harness.keys import key
-from tests.policy.harness import context_of, draft_edit, enrollment, error_of, org_from_file, replies
+from tests.policy.harness import (
+    apply_edit,
+    context_of,
+    draft_edit,
+    enrollment,
+    error_of,
+    org_from_file,
+    replies,
+)
 
 DIGITS = "00001-00002-00003-00004-00005-00006-00007-00008-00009-00010"
 EVE, ADD_EVE = enrollment("eve"), {"eve": names("security")}
@@ -47,24 +55,28 @@ def test_a_reply_needs_a_name_and_a_whole_fingerprint(text: str, reply: Reply | 
 def test_a_reply_confirms_exactly_the_keys_that_it_covers() -> None:
     org = org_from_file()
     proposal = draft_edit(org, EVE, add=ADD_EVE)
-    assert find_unconfirmed_keys(proposal, org.state, [EVE], ()) == {"eve": {*EVE.keys}}
-    assert find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE) == {}
+    assert find_unconfirmed_keys(proposal, org.state, org.store, [EVE], ()) == {"eve": {*EVE.keys}}
+    assert find_unconfirmed_keys(proposal, org.state, org.store, [EVE], FROM_EVE) == {}
     only_agent_key = replies("eve", key("eve/witness"))
-    assert find_unconfirmed_keys(proposal, org.state, [EVE], only_agent_key) == {"eve": {key("eve")}}
+    assert find_unconfirmed_keys(proposal, org.state, org.store, [EVE], only_agent_key) == {
+        "eve": {*EVE.keys}
+    }
 
 
 def test_a_reply_does_not_confirm_a_thiefs_signing_key_next_to_the_real_agent_key() -> None:
     org = org_from_file()
     proposal = draft_edit(org, replace(EVE, key=key("eve/false")), add=ADD_EVE)
     assert "under the name eve" in error_of(lambda: check_replies_listed(proposal, FROM_EVE))
-    assert key("eve/false") in find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE)["eve"]
+    assert key("eve/false") in find_unconfirmed_keys(proposal, org.state, org.store, [EVE], FROM_EVE)["eve"]
 
 
 @pytest.mark.parametrize("real", [EVE, enrollment("dan/2", voucher="dan")])
 def test_a_proposer_cannot_make_the_agent_key_the_signing_key(real: Enrollment) -> None:
     org, swapped = org_from_file(), replace(real, key=real.agent_key, agent_key=real.key)
     proposal = draft_edit(org, swapped, add={real.name: names("security")})
-    unconfirmed = find_unconfirmed_keys(proposal, org.state, [real], replies(real.name, *real.keys))
+    unconfirmed = find_unconfirmed_keys(
+        proposal, org.state, org.store, [real], replies(real.name, *real.keys)
+    )
     assert real.agent_key in unconfirmed[real.name]
 
 
@@ -74,7 +86,7 @@ def test_a_newcomers_reply_does_not_confirm_the_agent_key_as_an_offline_key() ->
     config = replace(config, people={**config.people, **ADD_EVE}, root=config.root | {"eve"})
     config, without = replace(config, offline_keys={"eve": (agent_key,)}), replace(EVE, agent_key=None)
     proposal = draft_change(config, PolicyEditOptions(), [without], context_of(org), at=org.now)
-    unconfirmed = find_unconfirmed_keys(proposal, org.state, [EVE], FROM_EVE)
+    unconfirmed = find_unconfirmed_keys(proposal, org.state, org.store, [EVE], FROM_EVE)
     assert agent_key in unconfirmed["eve"]
     shown = hide_keys(review_change(proposal, context_of(org), at=org.now), unconfirmed)
     assert fingerprint(agent_key) not in " ".join(map(change_text, shown.differences))
@@ -84,23 +96,25 @@ def test_a_reply_does_not_confirm_the_same_keys_under_another_name() -> None:
     org, renamed = org_from_file(), replace(EVE, name="mallory")
     proposal = draft_edit(org, renamed, add={"mallory": names("security")})
     assert "under the name eve" in error_of(lambda: check_replies_listed(proposal, FROM_EVE))
-    assert list(find_unconfirmed_keys(proposal, org.state, [EVE, renamed], FROM_EVE)) == ["mallory"]
+    assert list(find_unconfirmed_keys(proposal, org.state, org.store, [EVE, renamed], FROM_EVE)) == [
+        "mallory"
+    ]
 
 
 def test_an_old_agent_key_confirms_no_new_signing_key_because_it_has_no_passphrase() -> None:
     org, reset = org_from_file(), enrollment("dan/2", agent_key=key("dan/witness"))
     proposal = draft_edit(org, reset, add={"dan": names("")})
-    assert find_unconfirmed_keys(proposal, org.state, [reset], replies("dan", key("dan/witness")))
-    assert not find_unconfirmed_keys(proposal, org.state, [reset], replies("dan", key("dan/2")))
+    assert find_unconfirmed_keys(proposal, org.state, org.store, [reset], replies("dan", key("dan/witness")))
+    assert not find_unconfirmed_keys(proposal, org.state, org.store, [reset], replies("dan", *reset.keys))
 
 
 def test_a_blocked_key_does_not_vouch_for_its_successor() -> None:
     org = org_from_file()
     rotation = enrollment("dan/2", voucher="dan")
     proposal = draft_edit(org, rotation)
-    assert not find_unconfirmed_keys(proposal, org.state, [rotation], ())
+    assert not find_unconfirmed_keys(proposal, org.state, org.store, [rotation], ())
     org.block("dan", "alice bob")
-    assert list(find_unconfirmed_keys(proposal, org.state, [rotation], ())) == ["dan"]
+    assert list(find_unconfirmed_keys(proposal, org.state, org.store, [rotation], ())) == ["dan"]
 
 
 def test_the_review_hides_the_unconfirmed_fingerprints_and_no_others() -> None:
@@ -114,7 +128,7 @@ def test_the_review_hides_the_unconfirmed_fingerprints_and_no_others() -> None:
         differences=(*review.differences, in_root),
         unknowns=(*review.unknowns, notice("confirm_log_change")),
     )
-    shown = hide_keys(review, find_unconfirmed_keys(proposal, org.state, enrolled, ()))
+    shown = hide_keys(review, find_unconfirmed_keys(proposal, org.state, org.store, enrolled, ()))
     text = " ".join([*map(change_text, shown.differences), *notice_texts(shown.unknowns)])
     assert not [hidden for hidden in (*EVE.keys, *phone.keys) if fingerprint(hidden) in text]
     assert text.count("Add new keys for eve.") == 1
@@ -124,3 +138,20 @@ def test_the_review_hides_the_unconfirmed_fingerprints_and_no_others() -> None:
         unknown.kind
         for unknown in hide_keys(review, dict.fromkeys(names("dan eve pat"), frozenset())).unknowns
     ] == ["confirm_log_change"]
+
+
+def test_a_valid_key_does_not_vouch_for_a_retired_key() -> None:
+    org, spare = (
+        org_from_file(),
+        enrollment("dan/2", voucher="dan", agent_key=key("dan/witness"), is_spare=True),
+    )
+    with_spare = draft_edit(org, spare)
+    apply_edit(org, spare)
+    apply_edit(
+        org,
+        enrollment("dan", agent_key=key("dan/3/witness"), voucher="dan/invitation2"),
+        add={"dan": names("")},
+    )
+    assert find_unconfirmed_keys(with_spare, org.state, org.store, [spare], ()) == {
+        "dan": {key("dan/witness")}
+    }

@@ -98,7 +98,7 @@ def test_an_impossible_policy_edit_is_refused_with_the_reason(
 
 
 def test_the_confirmed_fingerprint_selects_between_two_enrollments() -> None:
-    chosen = replies("eve", key("eve/2"))
+    chosen = replies("eve", key("eve/2"), key("eve/2/witness"))
     added = draft_edit(
         org_from_file(), enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
     )

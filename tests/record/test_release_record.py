@@ -67,7 +67,7 @@ def later(days: int) -> Callable[[InMemoryOrg], object]:
     return lambda org: org.wait(days * DAY)
 
 
-REPORT, RATIFY = "report alice carol rita", f"ratify {PEOPLE}"
+REPORT, RATIFY = "report alice carol rita", "ratify rita"
 STORIES = [
     ("asked", asked(), "waiting", "decide alice bob carol dan"),
     ("half approved", lambda o: o.approve(o.submit_request(), "alice"), "waiting", "decide carol dan"),

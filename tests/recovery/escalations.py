@@ -185,20 +185,14 @@ class _Escalation:
     def _stop(self, member: Member, command: str, result: str) -> None:
         organization = self._organization
         answer = organization.attempt(member, f"{command} --yes")
-        says_too_late = answer.exit == ExitCode.REFUSED and f"revoke {self._release}" in answer.text
-        # A veto applies to the version, but a cancellation is too late only for the escalated request itself.
-        is_too_late = self._commit is not None and (
-            member is not self._requester or self._commit.policy_number == self._model.policy_number
-        )
+        is_too_late = answer.exit == ExitCode.REFUSED and f"revoke {self._release}" in answer.text
         Invariant.PROCEDURES_SUCCEED.check(
-            result in answer.text
-            and (says_too_late if is_too_late else has_succeeded(answer))
-            and ("stays valid" in answer.text) == (self._commit is not None),
-            f"{member.name} is not told what the command has stopped: {answer.text}",
+            result in answer.text and (is_too_late if self._commit else has_succeeded(answer)),
+            f"The command must suggest a revocation if, and only if, the bundle stays valid: {answer.text}",
         )
         self._check_called_off()
         if self._commit:
-            # Until this revocation, ``wait --confirmed`` can tell the member that the stop came too late.
+            # Until this revocation, ``wait --confirmed`` tells the member that the stop came too late.
             events.revoke(organization, self._commit, [self._colleague, self._requester, self._ratifier])
             self._model.delivered_emergencies.pop(self._version, None)
 

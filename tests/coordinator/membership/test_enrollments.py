@@ -252,7 +252,9 @@ def test_everyone_whom_one_administrator_invites_shares_one_account_for_resource
         grpc_org.link(invitation_of(name).key).enroll(enrollment_of(name, invitation_of(name).key))
     callers = grpc_org.api._membership.directory.callers().values()
     accounts = [caller.account for caller in callers if caller.name in ("erin", "frank")]
-    assert (len(accounts), len(set(accounts))) == (4, 1)
+    assert accounts == 4 * [f"invited by {key('alice/witness').id}"], (
+        "A replacement laptop gets a new account."
+    )
 
 
 def test_a_new_invitation_replaces_only_the_same_administrators_invitation(grpc_org: GrpcOrg) -> None:
