@@ -160,7 +160,7 @@ def test_slow_hashing_shows_a_progress_line_that_an_interrupt_clears(tmp_path: P
         while b"of 50,000 MB" not in shown:
             shown += os.read(terminal, 999)
         process.send_signal(signal.SIGINT)
-        while b"\n" not in shown:
+        while b"Interrupted.\r\n" not in shown:
             shown += os.read(terminal, 999)
     os.close(terminal)
-    assert (process.returncode, shown.decode().rpartition("MB")[2]) == (130, "\r\x1b[K✗ Interrupted.\r\n")
+    assert (process.returncode, shown.decode().rpartition("MB")[2]) == (130, "\r\x1b[K\r\n✗ Interrupted.\r\n")

@@ -2441,7 +2441,9 @@ type ReleaseRecord_Request struct {
 	// Whether the request was ended by a policy change.
 	IsInterrupted bool `protobuf:"varint,18,opt,name=is_interrupted,json=isInterrupted,proto3" json:"is_interrupted,omitempty"`
 	// The requester's reference to a change or incident ticket, which is untrusted text.
-	Ticket        *string `protobuf:"bytes,19,opt,name=ticket,proto3,oneof" json:"ticket,omitempty"`
+	Ticket *string `protobuf:"bytes,19,opt,name=ticket,proto3,oneof" json:"ticket,omitempty"`
+	// For a break-glass request, the digest of the regular request with which it forms one release.
+	Escalates     *string `protobuf:"bytes,20,opt,name=escalates,proto3,oneof" json:"escalates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2605,6 +2607,13 @@ func (x *ReleaseRecord_Request) GetIsInterrupted() bool {
 func (x *ReleaseRecord_Request) GetTicket() string {
 	if x != nil && x.Ticket != nil {
 		return *x.Ticket
+	}
+	return ""
+}
+
+func (x *ReleaseRecord_Request) GetEscalates() string {
+	if x != nil && x.Escalates != nil {
+		return *x.Escalates
 	}
 	return ""
 }
@@ -3431,7 +3440,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"enrollment\x18\x01 \x01(\v2\x1b.quorumseal_api.v1.EnvelopeR\n" +
 	"enrollment\"$\n" +
 	"\x0eEnrollResponse\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xe0\x19\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x91\x1a\n" +
 	"\rReleaseRecord\x12\x18\n" +
 	"\aproduct\x18\x01 \x01(\tR\aproduct\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12/\n" +
@@ -3458,7 +3467,7 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12%\n" +
 	"\x0ecritical_count\x18\x05 \x01(\rR\rcriticalCount\x12#\n" +
 	"\rwarning_count\x18\x06 \x01(\rR\fwarningCountB\v\n" +
-	"\t_validity\x1a\xba\x06\n" +
+	"\t_validity\x1a\xeb\x06\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
@@ -3480,11 +3489,14 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\frequested_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\vrequestedAt\x125\n" +
 	"\bended_at\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\x12%\n" +
 	"\x0eis_interrupted\x18\x12 \x01(\bR\risInterrupted\x12\x1b\n" +
-	"\x06ticket\x18\x13 \x01(\tH\x03R\x06ticket\x88\x01\x01B\x11\n" +
+	"\x06ticket\x18\x13 \x01(\tH\x03R\x06ticket\x88\x01\x01\x12!\n" +
+	"\tescalates\x18\x14 \x01(\tH\x04R\tescalates\x88\x01\x01B\x11\n" +
 	"\x0f_machine_signerB\t\n" +
 	"\a_reasonB\r\n" +
 	"\v_end_reasonB\t\n" +
-	"\a_ticket\x1a\xae\x01\n" +
+	"\a_ticketB\f\n" +
+	"\n" +
+	"_escalates\x1a\xae\x01\n" +
 	"\x04Role\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tthreshold\x18\x02 \x01(\rR\tthreshold\x12G\n" +

@@ -1232,6 +1232,7 @@ class ReleaseRecord(_message.Message):
         ENDED_AT_FIELD_NUMBER: _builtins.int
         IS_INTERRUPTED_FIELD_NUMBER: _builtins.int
         TICKET_FIELD_NUMBER: _builtins.int
+        ESCALATES_FIELD_NUMBER: _builtins.int
         digest: _builtins.str
         """The digest that identifies the request."""
         action: _builtins.str
@@ -1254,6 +1255,8 @@ class ReleaseRecord(_message.Message):
         """Whether the request was ended by a policy change."""
         ticket: _builtins.str
         """The requester's reference to a change or incident ticket, which is untrusted text."""
+        escalates: _builtins.str
+        """For a break-glass request, the digest of the regular request with which it forms one release."""
         @_builtins.property
         def files(self) -> _containers.RepeatedCompositeFieldContainer[Global___ReleaseRecord.File]:
             """The artifacts that the request lists."""
@@ -1312,13 +1315,16 @@ class ReleaseRecord(_message.Message):
             ended_at: _timestamp_pb2.Timestamp | None = ...,
             is_interrupted: _builtins.bool = ...,
             ticket: _builtins.str | None = ...,
+            escalates: _builtins.str | None = ...,
         ) -> None: ...
-        _HasFieldArgType: _TypeAlias = _typing.Literal["_end_reason", b"_end_reason", "_machine_signer", b"_machine_signer", "_reason", b"_reason", "_ticket", b"_ticket", "deadline", b"deadline", "end_reason", b"end_reason", "ended_at", b"ended_at", "machine_signer", b"machine_signer", "reason", b"reason", "requested_at", b"requested_at", "ticket", b"ticket", "veto_deadline", b"veto_deadline"]  # noqa: Y015
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_end_reason", b"_end_reason", "_escalates", b"_escalates", "_machine_signer", b"_machine_signer", "_reason", b"_reason", "_ticket", b"_ticket", "deadline", b"deadline", "end_reason", b"end_reason", "ended_at", b"ended_at", "escalates", b"escalates", "machine_signer", b"machine_signer", "reason", b"reason", "requested_at", b"requested_at", "ticket", b"ticket", "veto_deadline", b"veto_deadline"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["_end_reason", b"_end_reason", "_machine_signer", b"_machine_signer", "_reason", b"_reason", "_ticket", b"_ticket", "action", b"action", "deadline", b"deadline", "digest", b"digest", "end_reason", b"end_reason", "ended_at", b"ended_at", "ended_by", b"ended_by", "files", b"files", "is_interrupted", b"is_interrupted", "is_open", b"is_open", "lifted_entries", b"lifted_entries", "machine_signer", b"machine_signer", "ratifies", b"ratifies", "reason", b"reason", "requested_at", b"requested_at", "requester", b"requester", "roles", b"roles", "ticket", b"ticket", "veto_deadline", b"veto_deadline", "waivers", b"waivers"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_end_reason", b"_end_reason", "_escalates", b"_escalates", "_machine_signer", b"_machine_signer", "_reason", b"_reason", "_ticket", b"_ticket", "action", b"action", "deadline", b"deadline", "digest", b"digest", "end_reason", b"end_reason", "ended_at", b"ended_at", "ended_by", b"ended_by", "escalates", b"escalates", "files", b"files", "is_interrupted", b"is_interrupted", "is_open", b"is_open", "lifted_entries", b"lifted_entries", "machine_signer", b"machine_signer", "ratifies", b"ratifies", "reason", b"reason", "requested_at", b"requested_at", "requester", b"requester", "roles", b"roles", "ticket", b"ticket", "veto_deadline", b"veto_deadline", "waivers", b"waivers"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         _WhichOneofReturnType__end_reason: _TypeAlias = _typing.Literal["end_reason"]  # noqa: Y015
         _WhichOneofArgType__end_reason: _TypeAlias = _typing.Literal["_end_reason", b"_end_reason"]  # noqa: Y015
+        _WhichOneofReturnType__escalates: _TypeAlias = _typing.Literal["escalates"]  # noqa: Y015
+        _WhichOneofArgType__escalates: _TypeAlias = _typing.Literal["_escalates", b"_escalates"]  # noqa: Y015
         _WhichOneofReturnType__machine_signer: _TypeAlias = _typing.Literal["machine_signer"]  # noqa: Y015
         _WhichOneofArgType__machine_signer: _TypeAlias = _typing.Literal["_machine_signer", b"_machine_signer"]  # noqa: Y015
         _WhichOneofReturnType__reason: _TypeAlias = _typing.Literal["reason"]  # noqa: Y015
@@ -1327,6 +1333,8 @@ class ReleaseRecord(_message.Message):
         _WhichOneofArgType__ticket: _TypeAlias = _typing.Literal["_ticket", b"_ticket"]  # noqa: Y015
         @_typing.overload
         def WhichOneof(self, oneof_group: _WhichOneofArgType__end_reason) -> _WhichOneofReturnType__end_reason | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__escalates) -> _WhichOneofReturnType__escalates | None: ...
         @_typing.overload
         def WhichOneof(self, oneof_group: _WhichOneofArgType__machine_signer) -> _WhichOneofReturnType__machine_signer | None: ...
         @_typing.overload

@@ -52,6 +52,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rpc.auth_tokens import AUTH_HEADER, AuthToken
+from quorumseal.rpc.invitations import CODE_BYTES
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.statements.notes import KeyBlock
 from tests.auditor.harness import auditable_org
@@ -280,7 +281,7 @@ def calls() -> Iterator[bytes]:
         ("GetPendingChanges", b"{}"),
         (
             "CreateInvitation",
-            b'{"name":"zoe","public_key":"%b"}' % b64encode(secret("zoe/invitation").public.raw),
+            b'{"name":"zoe","secret":"%b"}' % b64encode(bytes(range(CODE_BYTES))),
         ),
         ("GetInvitation", b"{}"),
         (

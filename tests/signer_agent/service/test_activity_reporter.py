@@ -56,7 +56,7 @@ def test_a_member_who_is_not_an_approver_is_told_of_a_break_glass_request_and_a_
     _, look = watching(agent_factory.open("rita"))
     look()
     asked = agent_factory.org.submit_request("alice", "break-glass")
-    assert "The break-glass release of widget 1.0" in look()
+    assert "Emergency: widget 1.0 needs approval now" in look()
     agent_factory.org.reject(asked, "carol")
     agent_factory.org.force("note", None, agent_factory.org.draft(version="never-asked"))
     agent_factory.org.change()
