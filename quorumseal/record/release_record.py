@@ -247,7 +247,12 @@ def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord
 
     still_open, best = [request for request in requests if request.is_open], dict[object, RequestRecord]()
     for request in sorted(
-        still_open, key=lambda own: (bool(own.missing) and not own.pending_approvers, own.missing)
+        still_open,
+        key=lambda own: (
+            bool(own.missing) and not own.pending_approvers,
+            own.missing,
+            own.veto_deadline or own.requested_at,
+        ),
     ):
         best.setdefault(purpose(request), request)
     return [request for request in still_open if best[purpose(request)] is request]

@@ -104,7 +104,9 @@ def own_replies(agent: Agent) -> set[Reply]:
     """Return replies for the keys on this computer, which their owner does not need to confirm."""
     settings = agent.settings
     agent_key = find_key(str(settings.agent_key))
-    signing = filter(None, map(find_key, filter(None, (settings.key, settings.next_key))))
+    signing = [*filter(None, map(find_key, filter(None, (settings.key, settings.next_key))))]
+    if signing[1:] and signing[1] in agent.state.policy.keys:
+        signing = signing[1:]  # The next key has taken over, so the other one is retired.
     digits = [joint_fingerprint(key, agent_key) for key in signing if agent_key]
     digits += map(fingerprint, filter(None, map(find_key, settings.offline_keys)))
     return {Reply(settings.name, own) for own in digits}

@@ -262,9 +262,7 @@ def _escalate(
             result = f"You approved {params.release} as a regular release."
             return finish_request(context, params, linked, result)
     request = send_request(agent, _link(draft, linked))
-    if not options.yes and _yield_to_earlier(
-        context, params, before, request, linked if regular_draft else None
-    ):
+    if not options.yes and _yield_to_earlier(context, params, request, before):
         return None
     if approval:
         approve_sent(agent, request, approval, review, comment)
@@ -275,23 +273,31 @@ def _escalate(
 
 
 def _yield_to_earlier(
-    context: CommandContext,
-    params: RequestParams,
-    before: Container[str],
-    emergency: Request,
-    own_regular: Request | None,
+    context: CommandContext, params: RequestParams, emergency: Request, before: Container[str]
 ) -> bool:
-    """Cancel the user's new emergency if a colleague's reached the log just before it, and return True."""
-    still_open = [own for group in context.open_groups(params.release) for own in group]
-    new = (own for own in still_open if own.request.digest not in before and _matches(own.request, params))
-    emergencies = (own for own in new if own.request.action is Action.BREAK_GLASS)
-    first = min(emergencies, key=lambda own: own.chain[0].position, default=None)
-    if first is None or first.request.signer == context.name:
-        return False
-    ended = own_regular if own_regular and not escalates(first.request, own_regular) else emergency
-    surplus = (own for own in still_open if own.request.digest == ended.digest)
-    cancel_replaced(context.agent, replace(params, replaces=tuple(surplus)))
-    return True
+    """Cancel the user's new emergency if a colleague's equivalent one reached the log just before it.
+
+    If the two people also opened a regular request each, the user's regular request is canceled too.
+    """
+    groups = context.open_groups(params.release)
+    pairs = ((own, group[0]) for group in groups for own in group if escalates(own.request, group[0].request))
+    new = [
+        (own, regular)
+        for own, regular in sorted(pairs, key=lambda pair: pair[0].chain[0].position)
+        if own.request.digest not in before
+        and _matches(own.request, params)
+        and own.request.waivers == params.waivers
+    ]
+    for own, regular in (pair for pair in new[1:] if pair[0].request.digest == emergency.digest):
+        first, first_regular = new[0]
+        is_own_regular = regular.request.signer == context.name and regular.request.digest not in before
+        if regular is first_regular or is_own_regular:
+            surplus = own if regular is first_regular else regular
+            cancel_replaced(context.agent, replace(params, replaces=(surplus,)))
+            text = f"Your own request was canceled, because it duplicates that of {first.request.signer}."
+            context.screen.say(Severity.FACT, text)
+            return True
+    return False
 
 
 def _open_requests(context: CommandContext, params: RequestParams) -> dict[str, Request]:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Rejection
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.replay.escalation import escalates
 from quorumseal.terminal.times import time_text
@@ -44,8 +45,12 @@ def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> Cer
     since = 0
     if shipped := [ceremony for ceremony in earlier if ceremony.is_committed]:
         # A quorum has released these files despite all earlier objections, and no others can be ratified.
-        earlier = [own for own in earlier if {*own.request.artifacts} == {*shipped[-1].request.artifacts}]
-        since = shipped[-1].chain[-1].position
+        files, since = {*shipped[-1].request.artifacts}, shipped[-1].chain[-1].position
+        earlier = [
+            own
+            for own in earlier
+            if {*own.request.artifacts} == files or (own.vetoed_by and _is_rejected(own, since))
+        ]
     first = earlier[0]
     if obstacle := (
         _find_objection(agent, earlier, since)
@@ -72,17 +77,21 @@ def _find_objection(agent: Agent, earlier: Sequence[CeremonyState], since: int) 
     """Rejections count from the log position ``since`` on, unless they oppose only an escalation."""
     for ceremony in earlier:
         request = ceremony.request
-        is_recent = ceremony.chain[-1].position > since
         is_escalation = any(escalates(request, other.request) for other in earlier)
-        if (ceremony.has_rejection and is_recent and not is_escalation) or agent.outbox.lost_rejections(
-            request
-        ):
+        if (_is_rejected(ceremony, since) and not is_escalation) or agent.outbox.lost_rejections(request):
             return "a request for this version was rejected or canceled"
         if set(request.artifacts) != set(earlier[0].request.artifacts):
             return "the requests for this version list different files"
         if not ceremony.ending and request.action is Action.RELEASE and request.signer != agent.settings.name:
             return f"the request by {request.signer} is still open"
     return None
+
+
+def _is_rejected(ceremony: CeremonyState, since: int) -> bool:
+    decisions = zip(ceremony.chain[1:], ceremony.decisions, strict=False)
+    return any(
+        isinstance(signed.decision, Rejection) and stored.position > since for stored, signed in decisions
+    )
 
 
 def _find_untrusted_requester(agent: Agent, earlier: Sequence[CeremonyState]) -> str | None:

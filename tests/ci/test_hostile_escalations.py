@@ -5,7 +5,18 @@ import pytest
 
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.statements.notes import RequestNotes
-from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, names, need, rejection, subject
+from tests.harness.documents import (
+    ARTIFACT,
+    DAY,
+    GOOD,
+    HOUR,
+    MINUTE,
+    approval,
+    names,
+    need,
+    rejection,
+    subject,
+)
 from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
 from tests.harness.emergency_org import team as team
 
@@ -195,3 +206,32 @@ def test_a_decoy_that_is_canceled_at_the_last_moment_does_not_prevent_a_stop(
     team.link.take = cancel_first
     team.run("bob", f"{action} widget@1.0 --reason Malware.", "yes")
     assert team.summary()[1:] == [f"{action} rita cancelled", f"{action} bob open"]
+
+
+def test_the_screen_shows_the_earliest_end_of_a_veto_window(team: EmergencyOrg) -> None:
+    regular = team.push()
+    old, new = team.escalate(regular), team.escalate(regular, "alice")
+    team.org.approve(new, "alice bob", ALL)
+    team.org.wait(MINUTE / 2)
+    due = team.org.record().request(new.digest).veto_deadline
+    for name in "alice", "bob":
+        team.org.submit(approval(name, old, team.org.now, ALL))
+    record = team.org.record()
+    assert [own.veto_deadline for own in record.open_requests] == [due] == [record.verdict.until]
+
+
+@pytest.mark.parametrize("has_request", [True, False])
+def test_nobody_gives_way_to_a_thiefs_emergency_without_a_link(team: EmergencyOrg, has_request: bool) -> None:
+    if has_request:
+        team.push()
+    team.build(GOOD)
+
+    def let_thief_win(envelope: Envelope) -> None:
+        if b'"break-glass"' in envelope.payload:
+            team.link.take = team.link.take_now
+            team.org.submit_request("rita", "break-glass")
+        team.link.take_now(envelope)
+
+    team.link.take = let_thief_win
+    team.run("bob", f"{ESCALATE} {ARTIFACT}", "yes")
+    assert team.summary() == ["release bob open", "break-glass open", "break-glass bob open"]

@@ -244,3 +244,15 @@ def test_an_old_rejection_that_made_the_quorum_impossible_is_not_reported_again(
     team.run("bob", f"{REJECT} --yes", exit_code=None)
     cosign_all(team)
     assert "No release of widget 1.0 is waiting" in team.run("bob", f"{REJECT} --yes", exit_code=2).text
+
+
+def test_a_veto_after_the_emergency_prevents_reuse_although_it_answered_a_decoy(team: EmergencyOrg) -> None:
+    team.ship()
+    decoy = team.force("ci", on_behalf_of="rita", artifacts=(subject(content=b"decoy"),))
+    team.link.take = lambda envelope: log_without_ending(team, envelope)
+    team.run("bob", f"{REJECT} --yes --request {decoy.digest}", exit_code=None)
+    team.link.take = team.link.take_now
+    assert team.org.ceremony_state_of(decoy).vetoed_by == {"bob"}
+    for ceremony in [*team.org.state.open_ceremonies.values()]:
+        team.org.force("abort", {"ending": "rejected"}, ceremony.request)
+    assert "cannot be reused" in team.run("alice", "request widget@1.0 --yes", exit_code=2).text

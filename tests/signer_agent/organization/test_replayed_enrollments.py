@@ -131,3 +131,27 @@ def test_a_key_does_not_change_its_purpose_without_a_reply_for_that_purpose(
     assert refuses(
         people, monkeypatch, as_everyday_key, options=f"--key carol/{fingerprint(key('carol/offline'))}"
     )
+
+
+def test_an_administrators_own_retired_key_needs_a_reply(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    org, enrolled = people.org, list[Envelope]()
+    monkeypatch.setattr(people.link, "enroll", enrolled.append, raising=False)
+    people.run("bob", "key rotate --no-passphrase --yes")
+    config = policy_config_of(org.state.root, org.state.policy)
+    rotation = draft_change(
+        config, PolicyEditOptions(), [*map(open_enrollment, enrolled)], context_of(org), at=now()
+    )
+    signed = sign_proposal(rotation, secret("alice"), org.state)
+    pending = PendingPolicyChanges(proposals=(signed,), enrollments=(*enrolled,), invited=())
+    monkeypatch.setattr(people.link, "get_pending", lambda: pending)
+    people.run("bob", f"policy sign {name_of(rotation)} --yes", exit_code=None)
+    if org.state.policy.digest != rotation.policy.digest:
+        org.adopt(people.link.proposals[-1])
+    people.link.proposals.clear()
+    old = keyring_of(org.state.policy)
+    assert key("bob") not in old.signing["bob"]
+    assert refuses(
+        people, monkeypatch, replace(old, signing={**old.signing, "bob": (*old.signing["bob"], key("bob"))})
+    )
