@@ -192,7 +192,8 @@ def list_self_approvals(audit: AuditContext) -> Iterator[AuditRow]:
                 others = tuple(other for other in ceremony.decisions if other.decision.signer != name)
                 without = count(replace(ceremony.ceremony, decisions=others), ceremony.policy)
                 is_needed = ceremony.is_committed and not without.is_approved
-                message = f"{name} requested and approved {request_text(ceremony.request)}"
+                verb = "requested and" if name in ceremony.request.requesters else "requested the files, and"
+                message = f"{name} {verb} approved {request_text(ceremony.request)}"
                 message += ", which depends on this approval" if is_needed else ""
                 cells: dict[str, Cell] = {
                     "signer": name,

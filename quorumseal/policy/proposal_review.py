@@ -26,7 +26,7 @@ from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.replay.ceremony_state import ceremonies_of, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredEntry
-from quorumseal.rules.approval_renewal import survives
+from quorumseal.rules.approval_renewal import find_interrupted, survives
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import (
@@ -264,9 +264,10 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
 
 
 def _open_releases(proposal: Proposal, context: PolicyContext, *, can_resume: bool) -> list[str]:
-    """Return the versions with an open request, other than an emergency, that can or cannot be resumed."""
-    found = set[str]()
-    for ceremony in context.state.open_ceremonies.values():
+    """Return the versions with a pending request, other than an emergency, that can or cannot be resumed."""
+    state, found = context.state, set[str]()
+    earlier = () if can_resume else find_interrupted(state, context.history, at=state.witness_state.at)
+    for ceremony in *state.open_ceremonies.values(), *(own for own, is_resumable in earlier if is_resumable):
         request = ceremony.request
         ceremonies = ceremonies_of(context.history, request.product, request.version)
         if (

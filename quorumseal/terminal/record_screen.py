@@ -29,7 +29,7 @@ from quorumseal.record.finding_types import (
     as_unverified_claim,
 )
 from quorumseal.record.key_kinds import KEY_KIND_LIMITS, group_by_key_kind
-from quorumseal.record.release_record import ReleaseRecord, ReleaseState
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import REPORTED, TimelineEvent
@@ -175,13 +175,22 @@ def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
 
 
 def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
-    """Draw the open requests that the verdict does not describe. In a list, it covers the ratification."""
+    """Draw the pending requests that the verdict does not describe. In a list, it covers a ratification."""
     main = record.request(record.main_request)
     for request in record.open_requests:
         is_main = request is main or (request.escalates is not None and request.escalates == main.escalates)
         is_described = is_main and record.verdict.state is ReleaseState.WAITING
         if not is_described and not (indent and request.ratifies and record.verdict.ratify_by):
             screen.say(*request_line(record, request, viewer), indent=indent)
+    resuming = (PendingAction.RESUME, PendingAction.RERUN_JOB)
+    interrupted = (
+        record.request(step.request or "") for step in record.next_steps if step.action in resuming
+    )
+    described = {own.action for own in record.open_requests}
+    for request in {
+        own.action: own for own in interrupted if own is not main and own.action not in described
+    }.values():
+        screen.say(Severity.WAITING, request_line(record, request, viewer)[1], indent=indent)
 
 
 def draw_next_steps(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:

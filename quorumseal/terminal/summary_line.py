@@ -89,6 +89,8 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             waiting = next(
                 (f"; {missing_text(own, viewer, limit=4)[3:]} to ratify it" for own in ratifying), ""
             )
+            if brief and ratification_text(record):
+                waiting = "; someone must request its ratification"
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{waiting}"
         case ReleaseState.APPROVED if any(
             request.is_open and not request.action.releases for request in record.requests
@@ -251,7 +253,8 @@ def commands_after_expiry(record: ReleaseRecord, viewer: Viewer) -> Iterator[tup
         return
     release = f"{record.product}@{record.version}"
     if expired.by_machine:
-        label = "To request it again, rerun the CI job. Then, to see the new request:"
+        how = "push its tag again" if expired.has_left else "rerun the CI job"
+        label = f"To request it again, {how}. Then, to see the new request:"
         yield label, f"quorumseal show {release}{viewer.options}"
     elif expired.files_kept_until is None:
         yield "To request it again with your own files:", f"quorumseal request {release} FILE{viewer.options}"

@@ -7,6 +7,7 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.terminal.formatting import names_text
 from signer_agent.releases.command_context import CommandContext, open_context
@@ -96,11 +97,7 @@ def _choose(context: CommandContext, release: ReleaseId, options: Options) -> li
     if options.request is not None or first.ending:
         return group
     if not action.releases:
-        reason = f"Nothing was signed, because the open request is for {describe_request(first.request)}"
-        command = context.command(f"{action} {release.argument} --reason TEXT")
-        raise UserFacingError(
-            "usage.arguments", reason, "To support it, run:", cause="request", command=command
-        )
+        raise _stop_error(context, first.request)
     if not options.yes:
         return group
     # A script must not turn into an emergency approver because somebody escalated after its review.
@@ -113,13 +110,24 @@ def _choose(context: CommandContext, release: ReleaseId, options: Options) -> li
     return [chosen]
 
 
+def _stop_error(context: CommandContext, stop: Request) -> UserFacingError:
+    """Return the error that refuses to approve a hold or revocation that the user has not named."""
+    reason = f"Nothing was signed, because the open request is for {describe_request(stop)}"
+    command = context.command(f"{stop.action} {ReleaseId.of(stop).argument} --reason TEXT")
+    return UserFacingError("usage.arguments", reason, "To support it, run:", cause="request", command=command)
+
+
 def _find_waiting_release(context: CommandContext) -> ReleaseId:
     """Return the only release that waits for the signer's approval, or raise an error that lists them."""
-    still_open = (own for own in context.agent.state.open_ceremonies.values() if own.request.action.releases)
-    releases = [*dict.fromkeys(ReleaseId.of(own.request) for own in still_open if is_awaited(context, own))]
+    awaited = [
+        own.request for own in context.agent.state.open_ceremonies.values() if is_awaited(context, own)
+    ]
+    releases = [*dict.fromkeys(ReleaseId.of(request) for request in awaited if request.action.releases)]
     releases.sort(key=lambda release: not context.record(release).verdict.break_glass)
     if len(releases) == 1:
         return releases[0]
+    if awaited and not releases:
+        raise _stop_error(context, awaited[0])
     if not releases:
         reason, command = "No release is waiting for your approval", context.command("list")
         raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)

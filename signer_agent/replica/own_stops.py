@@ -56,12 +56,12 @@ def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
             return stop
         if (ceremony := load_ceremony(history, digest)).is_committed:  # A request alone stops nothing.
             return ceremony.chain[-1]
-        # Several people can request the same revocation, and the first request with a quorum ends the others.
+        # Several people can request the same stop, and the first request with a quorum ends the others.
         request = ceremony.request
         for other in ceremonies_of(history, request.product, request.version):
-            is_same = other.request.action is Action.REVOKE and {*other.request.artifacts} >= {
-                *request.artifacts
-            }
+            is_same = other.request.action in (Action.REVOKE, request.action) and {
+                *other.request.artifacts
+            } >= {*request.artifacts}
             if is_same and other.is_committed and other.chain[-1].position > stop.position:
                 return other.chain[-1]
     return None

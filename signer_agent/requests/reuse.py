@@ -62,8 +62,9 @@ def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> Cer
         next_step = "List your own copies of the files after the release."
         if shipped:
             next_step = "List your own copies of the files that were released, after the release."
-        elif first.request.on_behalf_of is not None:
-            next_step = "Rerun the CI job, or list your own copies of the files after the release."
+        elif (pusher := first.request.on_behalf_of) is not None:
+            how = "Rerun the CI job" if pusher in agent.state.policy.persons else "Push the tag again"
+            next_step = f"{how}, or list your own copies of the files after the release."
         raise UserFacingError("usage.arguments", reason, next_step)
     return first
 

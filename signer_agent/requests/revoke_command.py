@@ -4,6 +4,7 @@
 from argparse import ArgumentParser
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
@@ -86,9 +87,10 @@ def request_stop(options: Options, action: Action) -> int:
             ticket=options.ticket,
         )
         draft = draft_request(context.agent, params, at=now())
-        if not options.no_approve and (joined := _find_joinable(context, draft.request, directory)):
+        find_joinable = partial(_find_joinable, context, draft.request, directory)
+        if not options.no_approve and (joined := find_joinable()):
             return _join(context, joined, params, draft, options)
-        return submit_request(context, params, LocalArtifacts(), options, directory)
+        return submit_request(context, params, LocalArtifacts(), options, directory, find_joinable)
 
 
 def _find_joinable(context: CommandContext, draft: Request, directory: str) -> list[Review]:

@@ -6,13 +6,14 @@ release record.
 """
 
 from argparse import ArgumentParser, ArgumentTypeError
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import confirm
-from quorumseal.errors import FormatError
+from quorumseal.errors import FormatError, QuorumsealError
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Request
@@ -109,10 +110,13 @@ def submit_request(
     files: LocalArtifacts,
     options: NewRequestOptions,
     directory: str,
+    find_simultaneous: Callable[[], Sequence[Review]] = tuple,
 ) -> int:
     """Review, confirm, sign, and send a request, and return the command's exit code.
 
     This function is idempotent: if it runs again after an interruption, it signs only what is still missing.
+    ``find_simultaneous`` returns the equivalent requests that colleagues made during the prompt. The user's
+    approval goes to those too, so that the approvals add up.
     """
     agent, draft = context.agent, draft_request(context.agent, params, at=now())
     earlier = find_same_request(agent, params, draft.request)
@@ -149,8 +153,13 @@ def submit_request(
     cancel_replaced(agent, params)
     request = earlier or send_request(agent, draft)
     approve_sent(agent, request, approval, review, comment)
+    joined = []
+    for other in find_simultaneous():
+        with suppress(QuorumsealError):  # The user's own request stands, and an earlier one may end this one.
+            approve_sent(agent, other.request, approval, other, comment)
+            joined.append(other.request.digest)
     result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
-    return finish_request(context, params, request, result)
+    return finish_request(context, params, request, result, joined)
 
 
 def describe_existing(context: CommandContext, request: Request) -> str:
@@ -205,14 +214,19 @@ def _find_ratification_deadline(context: CommandContext, params: RequestParams) 
     return context.agent.record(earlier, {}).verdict.ratify_by if earlier else None
 
 
-def finish_request(context: CommandContext, params: RequestParams, request: Request, result: str) -> int:
+def finish_request(
+    context: CommandContext, params: RequestParams, request: Request, result: str, joined: Sequence[str] = ()
+) -> int:
     """Upload the files and show the result. The upload comes last, so that it cannot block a signature."""
     if params.uploads:
         upload_release(context.agent.transport, request.digest, params.uploads)
         result += " The upload is complete."
     targets = plain(publication_targets(context.agent, request))
     return context.finish(
-        params.release, result, {"request": request.digest, "targets": targets}, requests=[request.digest]
+        params.release,
+        result,
+        {"request": request.digest, "targets": targets},
+        requests=[request.digest, *joined],
     )
 
 

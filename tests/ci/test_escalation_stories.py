@@ -376,13 +376,53 @@ def test_an_emergency_can_be_ratified_although_an_earlier_one_was_vetoed(team: E
 def test_the_supporters_of_a_revocation_see_one_request_and_its_opponent_gets_every_id(
     team: EmergencyOrg,
 ) -> None:
-    team.push()
-    for name in "alice", "bob", "carol":
-        team.run(name, APPROVE, "yes")
-    team.org.cosign_checkpoint("pub")
+    release(team)
     team.run("alice", "revoke widget@1.0 --reason Bad.", "yes")
     text = team.run("bob", "revoke widget@1.0 --reason 'Me too.'", "yes").text.partition("You approved")[2]
     assert text.count("The revocation of widget 1.0 is waiting") == 1
     assert "Call carol and ask" in text
     team.run("rita", "hold widget@1.0 --reason Unsure.", "yes")
     assert team.refused("carol", REJECT, exit_code=3).text.count("add --request") == 3
+
+
+def release(team: EmergencyOrg) -> None:
+    team.push()
+    for name in "alice", "bob", "carol":
+        team.run(name, APPROVE, "yes")
+    team.org.cosign_checkpoint("pub")
+
+
+def test_two_holds_at_the_same_moment_add_up_and_leave_no_open_request(team: EmergencyOrg) -> None:
+    release(team)
+
+    def hold_meanwhile() -> str:
+        team.org.approve(team.org.submit_request("rita", "hold"), "rita", ALL)
+        return "yes"
+
+    assert (
+        "is on hold"
+        in team.run("bob", "hold widget@1.0 --reason Unsure.", hold_meanwhile, exit_code=None).text
+    )
+    assert team.summary()[1:] == ["hold rita bob committed", "hold bob superseded"]
+    team.org.cosign_checkpoint("alice pub")
+    team.run("bob", "wait --confirmed --timeout 0")
+
+
+def test_an_interrupted_revocation_is_listed_and_its_renewed_approvals_add_up(team: EmergencyOrg) -> None:
+    release(team)
+    for name in "alice", "bob":
+        team.run(name, "revoke widget@1.0 --reason Bad.", "yes")
+    assert "quorumseal revoke widget@1.0" in team.refused("carol", "approve", exit_code=2).text
+    team.org.change()
+    assert team.run("carol", "list").text.count("The revocation of widget 1.0 was interrupted") == 1
+    team.run("alice", "request --reapprove", "yes")
+    text = team.run("bob", "request --reapprove", "yes").text
+    assert "The revocation of widget 1.0 is waiting for carol" in text
+
+
+def test_a_departure_warns_of_an_interrupted_request_and_show_says_what_to_do(team: EmergencyOrg) -> None:
+    team.org.submit_request("rita")
+    team.org.change()
+    assert "ends the request for widget@1.0" in team.run("alice", "team remove rita", "", exit_code=None).text
+    team.org.change(signers=tuple(own for own in team.org.state.policy.signers if own.name != "rita"))
+    assert "quorumseal request widget@1.0 FILE" in team.run("bob", "show widget@1.0", exit_code=None).text

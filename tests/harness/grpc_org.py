@@ -226,7 +226,7 @@ def call_raw_rpc(
     return answer
 
 
-def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:
+def enrollment_of(label: str, voucher: PrivateKey, **changes: Any) -> Envelope:
     """Return a signed enrollment of a signing key, such as ``erin/2``, and of the matching agent key.
 
     To enroll other keys, pass their labels as ``key`` or ``agent_key``.

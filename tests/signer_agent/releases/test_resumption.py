@@ -125,7 +125,7 @@ def test_a_request_with_other_files_is_left_out_for_a_review(approved: CliOrg) -
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --reason Faster. --yes")
     answer = approved.refused("alice", "approve --reapprove --yes")
     assert "not an unchanged continuation" in answer.text
-    assert "quorumseal approve widget@1.0 --request" in answer.out.splitlines()[-1]
+    assert answer.out.splitlines()[-1].endswith("quorumseal approve widget@1.0")
 
 
 @pytest.mark.parametrize(("who", "command"), [("alice", "approve"), ("rita", "request")])
