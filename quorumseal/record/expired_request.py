@@ -6,7 +6,7 @@ from datetime import datetime
 
 from quorumseal.frozen import Frozen
 from quorumseal.record.request_summary import RequestRecord
-from quorumseal.replay.ceremony_state import CeremonyState, EndReason
+from quorumseal.replay.ceremony_state import CeremonyState, EndReason, requester_keys
 from quorumseal.replay.escalation import has_link
 from quorumseal.replay.log_state import LogState
 from quorumseal.rules.approval_renewal import is_resumable
@@ -38,6 +38,8 @@ def find_expired_request(
     if not (main.end_reason is EndReason.EXPIRED or is_lost) or not main.action.releases:
         return None
     releases = [ceremony for ceremony in ceremonies if ceremony.request.action.releases]
+    if is_lost and any(requester_keys(ceremony.ceremony) & state.distrusted for ceremony in releases):
+        return None  # The request may be a thief's, so nobody should be told to repeat it.
     first, until = releases[0].request, (main.ended_at or main.deadline) + KEEP_EXPIRED_FILES
     usable = {key.id for key in state.policy.keys} - state.blocked
     has_left = main.requester not in state.policy.persons

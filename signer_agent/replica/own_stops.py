@@ -12,11 +12,11 @@ later decision replaced it, the coordinator could erase a lost veto by having it
 
 from pathlib import Path
 
-from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import ceremonies_of, load_ceremony, release_name, request_in
+from quorumseal.replay.ceremony_state import load_ceremony, release_name, request_in
 from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.rules.termination import find_covering_stop
 from quorumseal.system.files import replace_file
 from signer_agent.home.home import AgentHome
 
@@ -56,12 +56,6 @@ def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
             return stop
         if (ceremony := load_ceremony(history, digest)).is_committed:  # A request alone stops nothing.
             return ceremony.chain[-1]
-        # Several people can request the same stop, and the first request with a quorum ends the others.
-        request = ceremony.request
-        for other in ceremonies_of(history, request.product, request.version):
-            is_same = other.request.action in (Action.REVOKE, request.action) and {
-                *other.request.artifacts
-            } >= {*request.artifacts}
-            if is_same and other.is_committed and other.chain[-1].position > stop.position:
-                return other.chain[-1]
+        if covering := find_covering_stop(ceremony, history):
+            return covering.chain[-1]
     return None

@@ -90,7 +90,13 @@ def request_stop(options: Options, action: Action) -> int:
         find_joinable = partial(_find_joinable, context, draft.request, directory)
         if not options.no_approve and (joined := find_joinable()):
             return _join(context, joined, params, draft, options)
-        return submit_request(context, params, LocalArtifacts(), options, directory, find_joinable)
+
+        def find_simultaneous() -> list[Review]:
+            """A colleague who has yet to approve their own request will find the user's in the same way."""
+            started = {digest for digest, own in context.agent.state.open_ceremonies.items() if own.decisions}
+            return [review for review in find_joinable() if review.request.digest in started]
+
+        return submit_request(context, params, LocalArtifacts(), options, directory, find_simultaneous)
 
 
 def _find_joinable(context: CommandContext, draft: Request, directory: str) -> list[Review]:

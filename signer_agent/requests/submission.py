@@ -158,6 +158,9 @@ def submit_request(
         with suppress(QuorumsealError):  # The user's own request stands, and an earlier one may end this one.
             approve_sent(agent, other.request, approval, other, comment)
             joined.append(other.request.digest)
+            context.screen.say(
+                Severity.FACT, f"You also approved the same request by {other.request.signer}."
+            )
     result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
     return finish_request(context, params, request, result, joined)
 

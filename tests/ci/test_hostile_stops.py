@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A malicious coordinator cannot make reject, cancel, or break-glass promise what they did not do."""
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -256,3 +256,49 @@ def test_a_veto_after_the_emergency_prevents_reuse_although_it_answered_a_decoy(
     for ceremony in [*team.org.state.open_ceremonies.values()]:
         team.org.force("abort", {"ending": "rejected"}, ceremony.request)
     assert "cannot be reused" in team.run("alice", "request widget@1.0 --yes", exit_code=2).text
+
+
+@pytest.mark.parametrize("duration", [DAY, 3 * DAY])
+def test_a_hold_that_is_nearly_over_neither_replaces_nor_confirms_a_new_one(
+    team: EmergencyOrg, duration: timedelta
+) -> None:
+    rules = (
+        replace(own, duration=duration) if own.action == "hold" else own
+        for own in team.org.state.policy.rules
+    )
+    team.org.change(rules=tuple(rules))
+    release(team)
+    old = team.force(
+        "alice", "hold", signed_at=team.org.now - duration + 10 * MINUTE, expires=team.org.now + 3 * DAY
+    )
+    team.org.approve(old, "alice", ALL)
+    team.run("bob", "hold widget@1.0 --reason Malware.", "yes")
+    team.org.approve(old, "rita", ALL)
+    cosign_all(team)
+    assert team.summary()[1:] == ["hold alice rita committed", "hold bob open"]
+    assert "has not taken effect" in team.run("bob", "wait --confirmed --timeout 0", exit_code=3).text
+
+
+@pytest.mark.parametrize("is_approved", [True, False])
+def test_a_revocation_that_is_planted_during_the_prompt_is_never_approved_silently(
+    team: EmergencyOrg, is_approved: bool
+) -> None:
+    release(team)
+
+    def plant() -> str:
+        team.org.approve(team.org.submit_request("alice", "revoke"), "alice" if is_approved else "", ALL)
+        return "yes"
+
+    asked = team.run("bob", "revoke widget@1.0 --reason Unsure.", plant).text
+    canceled = team.run("bob", "cancel widget@1.0", "yes", exit_code=None).text
+    assert team.summary()[1] == ("revoke alice bob open" if is_approved else "revoke open")
+    assert ("You also approved the same request by alice" in asked) == is_approved
+    assert ("does not withdraw your approval of the same request by alice" in canceled) == is_approved
+
+
+def test_an_interrupted_hold_does_not_suggest_a_revocation(team: EmergencyOrg) -> None:
+    release(team)
+    team.run("bob", "hold widget@1.0 --reason Unsure.", "yes")
+    team.org.change()
+    team.run("alice", "hold widget@1.0 --reason Unsure.", "yes")
+    assert "quorumseal hold widget@1.0" in team.run("bob", "approve --reapprove", exit_code=3).text

@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.record.expired_request import ExpiredRequest
-from tests.harness.documents import DAY, subject
+from tests.harness.documents import DAY, approval, subject
 from tests.harness.in_memory_org import InMemoryOrg
 
 
@@ -34,3 +34,19 @@ def test_files_that_cannot_be_reused_are_not_offered(obstacle: str) -> None:
     expired = org.record().expired_request
     assert expired is not None
     assert expired.files_kept_until is None
+
+
+def test_nobody_is_told_to_repeat_an_interrupted_request_that_may_be_a_thiefs() -> None:
+    org = InMemoryOrg()
+    org.submit_request("rita")
+    org.change()
+    org.block("rita", "alice bob")
+    assert org.record().expired_request is None
+
+
+def test_a_request_whose_commit_is_withheld_waits_for_nobody() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request("rita")
+    for name in "alice", "carol":
+        org.force("statement", approval(name, asked, org.now).to_json(), asked)
+    assert (len(org.record().open_requests), org.record().next_steps) == (1, ())

@@ -2,6 +2,7 @@
 """Tests the rules for an emergency that escalates a regular request, and the attacks on that link."""
 
 import random
+from datetime import timedelta
 from typing import Any, Final
 
 import pytest
@@ -9,7 +10,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason, ceremonies_of
-from quorumseal.replay.escalation import find_partner, find_regular
+from quorumseal.replay.escalation import find_partner, find_regular, stops_emergency
 from quorumseal.rules.approval_renewal import find_interrupted, find_predecessors, is_resumable, who_can_renew
 from quorumseal.rules.break_glass import reports_due
 from quorumseal.rules.delivery import DeliveryReason, predict_emergency
@@ -408,3 +409,24 @@ def test_only_one_of_two_emergencies_whose_veto_windows_have_ended_is_committed(
     second = org.approve(org.submit_request("bob", "break-glass", notes=first.notes), "alice bob", ALL)
     org.wait(WINDOW)
     assert ends(org, first, second) == (EndReason.COMMITTED, EndReason.SUPERSEDED)
+
+
+def test_only_the_escalated_request_and_its_continuations_stop_an_emergency() -> None:
+    org = team()
+    regular, emergency = pair(org)
+    assert stops_emergency(regular, emergency, org.store)
+    assert not stops_emergency(org.submit_request("erin"), emergency, org.store)
+
+
+@pytest.mark.parametrize(("delay", "ending"), [(HOUR, EndReason.SUPERSEDED), (DAY, None)])
+def test_a_hold_supersedes_a_later_request_only_if_it_lasts_almost_as_long(
+    delay: timedelta, ending: EndReason | None
+) -> None:
+    org = InMemoryOrg()
+    org.release()
+    first = org.submit_request("alice", "hold")
+    org.wait(delay)
+    second = org.submit_request("bob", "hold")
+    org.approve(first, "bob carol")
+    assert org.ceremony_state_of(first).is_committed
+    assert org.ceremony_state_of(second).ending is ending
