@@ -20,6 +20,7 @@ from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import verb_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, release_name
 from quorumseal.replay.escalation import find_regular
@@ -140,8 +141,8 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
         for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):
             if not audit.period.has(logged.entry.at):
                 continue
-            statement, is_approval = signed.decision, isinstance(signed.decision, Approval)
-            verb, accepted = "approved" if is_approval else "rejected", attached.accepted_warnings(statement)
+            statement = signed.decision
+            verb, accepted = verb_of(statement, ceremony), attached.accepted_warnings(statement)
             # A signer can claim any role in a decision, so report only the roles that the policy grants.
             roles = tuple(
                 sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))

@@ -16,6 +16,7 @@ from quorumseal.record.attachment_reader import MISSING_FINDINGS, AttachmentSet
 from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import verb_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.escalation import can_escalate, find_regular
@@ -203,18 +204,25 @@ def list_retries(audit: AuditScope) -> Iterator[AuditRow]:
     ceremonies = audit.ceremonies(AuditIndexKey.REJECTION)
     rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
     for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
-        objectors, rejected_files = set[str](), set[Sha256]()
+        objectors, rejected_files, verbs = set[str](), set[Sha256](), set[str]()
         for ceremony in audit.ceremonies_of(product, version):
             if not ceremony.request.action.releases:
                 continue
             files = {subject.digest for subject in ceremony.request.artifacts}
             objectors |= ceremony.objectors
+            made = (
+                signed.decision
+                for signed in ceremony.decisions
+                if signed.decision.signer in ceremony.objectors
+            )
+            verbs |= {verb_of(decision, ceremony) for decision in made} - {"approved"}
             rejected_files |= files if ceremony.objectors else set()
             if objectors and ceremony.is_committed:
                 is_same = bool(files & rejected_files)
                 if audit.period.has(_date_of(ceremony)):
                     who = tuple(sorted(objectors))
-                    what = f"{request_text(ceremony.request)}, which {names_text(who)} had rejected"
+                    objected = f"{names_text(who)} had {' or '.join(sorted(verbs))}"
+                    what = f"{request_text(ceremony.request)}, which {objected}"
                     message = (
                         f"{_approvers_text(ceremony)} approved {what}{'' if is_same else ' with other files'}"
                     )

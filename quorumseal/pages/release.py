@@ -46,9 +46,8 @@ class ReleaseView:
     def __init__(self, record: ReleaseRecord) -> None:
         self.record, self.main, self.badge = record, record.request(record.main_request), badge_of(record)
         self.name = f"{record.product}@{record.version}"
-        shown_requests = (request for request in record.requests if request.is_open or request is self.main)
         self.requests = sorted(
-            shown_requests, key=lambda request: (not request.is_open, not request.escalates)
+            record.shown_requests, key=lambda request: (not request.is_open, not request.escalates)
         )
         shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
         self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.severity.rank)

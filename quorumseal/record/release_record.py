@@ -138,6 +138,12 @@ class ReleaseRecord(Frozen):
         partners = {request.escalates for request in still_open}
         return [request for request in still_open if request.digest not in partners]
 
+    @property
+    def shown_requests(self) -> list[RequestRecord]:
+        """The main request and the open requests, except for those that duplicate a more advanced one."""
+        still_open = _without_duplicates(self.requests)
+        return [own for own in self.requests if own in still_open or own.digest == self.main_request]
+
     def request(self, digest: str) -> RequestRecord:
         """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
         return {request.digest: request for request in self.requests}[digest]
@@ -340,6 +346,13 @@ def _make_verdict(
     )
 
 
+def find_ratification_veto(requests: Sequence[RequestRecord]) -> tuple[str, ...]:
+    """Return who rejected the version's latest regular request, if that is how the request ended."""
+    regular = [request for request in requests if request.action is Action.RELEASE]
+    is_rejected = regular and regular[-1].ratifies and regular[-1].end_reason is EndReason.REJECTED
+    return regular[-1].ended_by if is_rejected else ()
+
+
 def _follow_up_steps(
     main: CeremonyState,
     verdict: Verdict,
@@ -362,10 +375,15 @@ def _follow_up_steps(
         )
         if verdict.validity in _FIXED_BY_NEW_REQUEST:
             yield NextStep(requesters, PendingAction.REQUEST_AGAIN)
-        elif verdict.break_glass and verdict.state in (
-            ReleaseState.NEEDS_WITNESS,
-            ReleaseState.APPROVED,
-            ReleaseState.LAPSED,
+        elif (
+            verdict.break_glass
+            and not find_ratification_veto(requests)
+            and verdict.state
+            in (
+                ReleaseState.NEEDS_WITNESS,
+                ReleaseState.APPROVED,
+                ReleaseState.LAPSED,
+            )
         ):
             # Unless the rule counts requesters, only the author of the files can request them again.
             first = next(

@@ -71,7 +71,7 @@ def draw_record(
     if note:
         screen.say(Severity.WAITING, note)
     main = record.request(record.main_request)
-    shown = [request for request in record.requests if request.is_open or request is main]
+    shown = record.shown_requests
     for request in shown:
         _draw_exceptions(screen, request)
     draw_shared_findings(screen, map(main.without_passkey_signers, record.findings), viewer.name)

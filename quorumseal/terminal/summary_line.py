@@ -17,6 +17,7 @@ from quorumseal.record.release_record import (
     ReleaseRecord,
     ReleaseState,
     RequestRecord,
+    find_ratification_veto,
 )
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
@@ -91,6 +92,8 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             )
             if brief and ratification_text(record):
                 waiting = "; someone must request its ratification"
+            if objectors := find_ratification_veto(record.requests):
+                waiting = f"; {names_text(objectors)} rejected its ratification"
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{waiting}"
         case ReleaseState.APPROVED if any(
             request.is_open and not request.action.releases for request in record.requests

@@ -106,7 +106,10 @@ def _find_joinable(context: CommandContext, draft: Request, directory: str) -> l
     """
     agent, joinable = context.agent, []
     own = {found.code for found in review_request(agent, draft, LocalArtifacts(), {}, directory).warnings}
-    for ceremony in ceremonies_of(agent.history, draft.product, draft.version):
+    ceremonies = ceremonies_of(agent.history, draft.product, draft.version)
+    for ceremony in sorted(
+        ceremonies, key=lambda ceremony: -len(ceremony.decisions)
+    ):  # The most advanced first.
         request = ceremony.request
         if (
             request.action is not draft.action

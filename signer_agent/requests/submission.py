@@ -7,7 +7,6 @@ release record.
 
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
@@ -155,12 +154,14 @@ def submit_request(
     approve_sent(agent, request, approval, review, comment)
     joined = []
     for other in find_simultaneous():
-        with suppress(QuorumsealError):  # The user's own request stands, and an earlier one may end this one.
+        try:
             approve_sent(agent, other.request, approval, other, comment)
             joined.append(other.request.digest)
             context.screen.say(
                 Severity.FACT, f"You also approved the same request by {other.request.signer}."
             )
+        except QuorumsealError:  # The colleague has probably just completed the user's own request.
+            agent.sync_if_possible()
     result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
     return finish_request(context, params, request, result, joined)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """People escalate, approve, stop, and ratify a release without ever choosing between its two requests."""
 
+import re
 from typing import Any
 
 import pytest
@@ -381,6 +382,9 @@ def test_the_supporters_of_a_revocation_see_one_request_and_its_opponent_gets_ev
     text = team.run("bob", "revoke widget@1.0 --reason 'Me too.'", "yes").text.partition("You approved")[2]
     assert text.count("The revocation of widget 1.0 is waiting") == 1
     assert "Call carol and ask" in text
+    assert (
+        team.run("carol", "show widget@1.0", exit_code=None).text.count("Approvals for the revocation") == 1
+    )
     team.run("rita", "hold widget@1.0 --reason Unsure.", "yes")
     assert team.refused("carol", REJECT, exit_code=3).text.count("add --request") == 3
 
@@ -426,3 +430,22 @@ def test_a_departure_warns_of_an_interrupted_request_and_show_says_what_to_do(te
     assert "ends the request for widget@1.0" in team.run("alice", "team remove rita", "", exit_code=None).text
     team.org.change(signers=tuple(own for own in team.org.state.policy.signers if own.name != "rita"))
     assert "quorumseal request widget@1.0 FILE" in team.run("bob", "show widget@1.0", exit_code=None).text
+
+
+def test_nobody_is_urged_to_ratify_a_release_whose_ratification_was_vetoed(team: EmergencyOrg) -> None:
+    team.ship()
+    team.run("carol", REJECT, "yes", exit_code=3)
+    for line in "list", "show widget@1.0":
+        text = team.run("alice", line, exit_code=None).text
+        assert "carol rejected its ratification" in text
+        assert "quorumseal request" not in text
+
+
+def test_a_colleagues_cancellation_is_not_shown_or_audited_as_a_rejection(team: EmergencyOrg) -> None:
+    team.org.submit_request("rita")
+    team.run("bob", "cancel widget@1.0", "yes", exit_code=5)
+    team.org.approve(team.push(), "alice bob carol", ALL)
+    for line in "show widget@1.0 --explain", "audit query approvals", "audit query retries":
+        text = team.run("alice", line, exit_code=None).text
+        assert re.search("bob (had )?canceled", text)
+        assert not re.search("bob (had )?rejected", text)

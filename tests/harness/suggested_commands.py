@@ -85,6 +85,7 @@ def find_commands(text: str) -> Iterator[tuple[str, bool]]:
 @cache
 def find_refusal(arguments: str, *, is_complete: bool) -> str | None:
     """Return why the parser refuses ``quorumseal ARGUMENTS``, or None if it accepts the command."""
+    arguments = re.sub(r"\$\{\w+#v\}", "1.0", arguments)  # A CI job's shell takes the version from the tag.
     try:
         typed = shlex.split(_PLACEHOLDER.sub(lambda match: PLACEHOLDERS[match[0]], arguments))
     except ValueError as error:

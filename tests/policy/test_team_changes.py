@@ -314,3 +314,10 @@ def test_the_review_names_each_interrupted_release_once_and_says_that_an_emergen
     assert (
         'ends the emergency request for gadget@3.0. Someone must then run "quorumseal break-glass"' in warning
     )
+
+
+def test_the_review_warns_that_a_departure_ends_the_requests_of_the_person_who_leaves() -> None:
+    org = org_from_file(FILE.replace('requesters = ["managers"]', 'requesters = ["everyone"]'))
+    org.submit_request("rita")
+    warnings = notice_texts(reviewed(org, draft_edit(org, remove={"rita"})).warnings)
+    assert any("ends the request for widget@1.0, which cannot be resumed" in text for text in warnings)

@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.record.expired_request import ExpiredRequest
-from tests.harness.documents import DAY, approval, subject
+from tests.harness.documents import DAY, need, rule, subject
 from tests.harness.in_memory_org import InMemoryOrg
 
 
@@ -44,9 +44,21 @@ def test_nobody_is_told_to_repeat_an_interrupted_request_that_may_be_a_thiefs() 
     assert org.record().expired_request is None
 
 
-def test_a_request_whose_commit_is_withheld_waits_for_nobody() -> None:
+def test_an_emergency_that_nobody_can_approve_waits_for_nobody() -> None:
+    rules = (
+        rule("release", (need("engineering"), need("security")), "engineering security managers"),
+        rule("revoke", (need("engineering"), need("security")), "managers"),
+        rule("break-glass", (need("engineering", 2),), "managers", requester_counts=False),
+    )
+    org = InMemoryOrg(rules=rules)
+    emergency = org.approve(org.escalate(org.submit_request("alice"), "rita"), "bob")
+    assert org.record().request(emergency.digest).is_open
+    assert emergency.digest not in {step.request for step in org.record().next_steps}
+
+
+def test_a_record_shows_the_most_advanced_of_two_equal_revocations() -> None:
     org = InMemoryOrg()
-    asked = org.submit_request("rita")
-    for name in "alice", "carol":
-        org.force("statement", approval(name, asked, org.now).to_json(), asked)
-    assert (len(org.record().open_requests), org.record().next_steps) == (1, ())
+    released = org.release()
+    org.submit_request("alice", "revoke")
+    second = org.approve(org.submit_request("bob", "revoke"), "bob")
+    assert [own.digest for own in org.record().shown_requests] == [released.digest, second.digest]
