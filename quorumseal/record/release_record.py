@@ -251,15 +251,14 @@ def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord
         stop = None if request.action.releases else (request.action, frozenset(request.files))
         return stop or (request.action, request.escalates or request.digest)
 
+    def rank(request: RequestRecord) -> tuple[bool, int, float]:
+        due = request.veto_deadline or request.requested_at
+        # An old hold that would be over soon must not hide a new one.
+        order = -request.hold_ends.timestamp() if request.hold_ends else due.timestamp()
+        return bool(request.missing) and not request.pending_approvers, request.missing, order
+
     still_open, best = [request for request in requests if request.is_open], dict[object, RequestRecord]()
-    for request in sorted(
-        still_open,
-        key=lambda own: (
-            bool(own.missing) and not own.pending_approvers,
-            own.missing,
-            own.veto_deadline or own.requested_at,
-        ),
-    ):
+    for request in sorted(still_open, key=rank):
         best.setdefault(purpose(request), request)
     return [request for request in still_open if best[purpose(request)] is request]
 
@@ -347,10 +346,9 @@ def _make_verdict(
 
 
 def find_ratification_veto(requests: Sequence[RequestRecord]) -> tuple[str, ...]:
-    """Return who rejected the version's latest regular request, if that is how the request ended."""
-    regular = [request for request in requests if request.action is Action.RELEASE]
-    is_rejected = regular and regular[-1].ratifies and regular[-1].end_reason is EndReason.REJECTED
-    return regular[-1].ended_by if is_rejected else ()
+    """Return who rejected any request that would have ratified the version's emergency release."""
+    rejected = (own for own in requests if own.ratifies and own.end_reason is EndReason.REJECTED)
+    return tuple(sorted({name for request in rejected for name in request.ended_by}))
 
 
 def _follow_up_steps(

@@ -97,6 +97,7 @@ class RequestRecord(Frozen):
     waivers: tuple[str, ...]
     lifted_entries: tuple[str, ...]
     duration: Hidden[timedelta | None]
+    hold_ends: Hidden[datetime | None]
     is_open: bool
     requested_at: datetime
     ended_at: datetime | None
@@ -214,6 +215,7 @@ def record_requests(
             waivers=tuple(sorted(request.waivers)),
             lifted_entries=tuple(sorted(request.lifts)),
             duration=ceremony.rule.duration if ceremony.rule else None,
+            hold_ends=ceremony.until if request.action is Action.HOLD else None,
             is_open=end_reason is None,
             requested_at=ceremony_state.chain[0].entry.at,
             ended_at=ceremony_state.ended_at,

@@ -93,7 +93,7 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             if brief and ratification_text(record):
                 waiting = "; someone must request its ratification"
             if objectors := find_ratification_veto(record.requests):
-                waiting = f"; {names_text(objectors)} rejected its ratification"
+                waiting += f"; {names_text(objectors)} rejected its ratification"
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}{waiting}"
         case ReleaseState.APPROVED if any(
             request.is_open and not request.action.releases for request in record.requests

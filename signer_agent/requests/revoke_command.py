@@ -16,6 +16,7 @@ from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.log_state import get_ceremony_state
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import draw_review
+from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
@@ -145,7 +146,11 @@ def _join(
     subject, digests = describe_request(review.request), [own.request.digest for own in joined]
     approval = confirm_checks(context, draft_approval(agent, review.request, choices), review, choices)
     draw_review(context.screen, context.record(params.release), context.viewer, digests[0], review.findings)
-    comment = obtain_consent(context, f"Approve {subject}{describe_approval([approval])}?", review, choices)
+    ends = context.record(params.release).request(digests[0]).hold_ends
+    until = f", which would end on {time_text(ends)}" if ends else ""
+    comment = obtain_consent(
+        context, f"Approve {subject}{describe_approval([approval])}{until}?", review, choices
+    )
     agent.open_signing_key()
     is_approver = False
     for other in joined:

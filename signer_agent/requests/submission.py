@@ -154,12 +154,12 @@ def submit_request(
     approve_sent(agent, request, approval, review, comment)
     joined = []
     for other in find_simultaneous():
+        context.screen.say(
+            Severity.FACT, f"Your approval also goes to the same request by {other.request.signer}."
+        )
         try:
             approve_sent(agent, other.request, approval, other, comment)
             joined.append(other.request.digest)
-            context.screen.say(
-                Severity.FACT, f"You also approved the same request by {other.request.signer}."
-            )
         except QuorumsealError:  # The colleague has probably just completed the user's own request.
             agent.sync_if_possible()
     result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."

@@ -435,6 +435,7 @@ def test_a_departure_warns_of_an_interrupted_request_and_show_says_what_to_do(te
 def test_nobody_is_urged_to_ratify_a_release_whose_ratification_was_vetoed(team: EmergencyOrg) -> None:
     team.ship()
     team.run("carol", REJECT, "yes", exit_code=3)
+    team.org.cancel(team.org.submit_request("rita"), "rita")  # Another request must not hide the veto.
     for line in "list", "show widget@1.0":
         text = team.run("alice", line, exit_code=None).text
         assert "carol rejected its ratification" in text

@@ -272,7 +272,7 @@ def test_a_hold_that_is_nearly_over_neither_replaces_nor_confirms_a_new_one(
         "alice", "hold", signed_at=team.org.now - duration + 10 * MINUTE, expires=team.org.now + 3 * DAY
     )
     team.org.approve(old, "alice", ALL)
-    team.run("bob", "hold widget@1.0 --reason Malware.", "yes")
+    assert "waiting for you" not in team.run("bob", "hold widget@1.0 --reason Malware.", "yes").text
     team.org.approve(old, "rita", ALL)
     cosign_all(team)
     assert team.summary()[1:] == ["hold alice rita committed", "hold bob open"]
@@ -292,7 +292,7 @@ def test_a_revocation_that_is_planted_during_the_prompt_is_never_approved_silent
     asked = team.run("bob", "revoke widget@1.0 --reason Unsure.", plant).text
     canceled = team.run("bob", "cancel widget@1.0", "yes", exit_code=None).text
     assert team.summary()[1] == ("revoke alice bob open" if is_approved else "revoke open")
-    assert ("You also approved the same request by alice" in asked) == is_approved
+    assert ("Your approval also goes to the same request by alice" in asked) == is_approved
     assert ("does not withdraw your approval of the same request by alice" in canceled) == is_approved
 
 
