@@ -92,9 +92,17 @@ DETECTIONS: Final = [
 FULL_SEEDS: Final = range(100)
 """These histories are too long for every day, when only the beginnings of a few of them are played."""
 EMERGENCY_SEEDS: Final = range(300, 316)
+LONG_SEEDS: Final = (300, 306)
+"""These histories take more than 30 seconds, so only a deep run checks their situations."""
 
 
-@pytest.mark.parametrize("seed", SITUATIONS)
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(seed, marks=pytest.mark.deep("recovery")) if seed in LONG_SEEDS else seed
+        for seed in SITUATIONS
+    ],
+)
 def test_an_everyday_history_covers_its_situations_and_violates_no_invariant(seed: int) -> None:
     covered = set(play_history(seed, ends_early=seed in FULL_SEEDS))
 
