@@ -89,12 +89,12 @@ def stops_emergency(regular: Request, emergency: Request, history: LogHistory) -
 
 def _find_regulars(request: Request, history: LogHistory) -> list[CeremonyState]:
     """Return the regular request that a request escalates, and its continuations under later policies."""
-    regular = find_regular(request, history)
+    if (regular := find_regular(request, history)) is None:
+        return []
     return [
         ceremony
-        for ceremony in (ceremonies_of(history, request.product, request.version) if regular else ())
-        if regular
-        and ceremony.chain[0].position >= regular.chain[0].position
+        for ceremony in ceremonies_of(history, request.product, request.version)
+        if ceremony.chain[0].position >= regular.chain[0].position
         and ceremony.request.action is Action.RELEASE
         and ceremony.request.requesters == regular.request.requesters
         and {*ceremony.request.artifacts} == {*request.artifacts}

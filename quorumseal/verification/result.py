@@ -36,7 +36,7 @@ class VerifyOptions(Frozen):
     fetch: bool = False
     """Whether to download the bundle of ``product`` and ``version``, which must both be set."""
     typed: tuple[str, ...] = ()
-    """The arguments of the command, if an error may suggest repeating it with ``--fetch``."""
+    """The command line, so that an error can suggest it with ``--fetch`` added. It may be empty."""
 
     def __post_init__(self) -> None:
         if "" in (self.product, self.version):

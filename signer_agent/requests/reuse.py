@@ -75,7 +75,10 @@ def describe_origin(reused: CeremonyState) -> str:
 
 
 def _find_objection(agent: Agent, earlier: Sequence[CeremonyState], since: int) -> str | None:
-    """Rejections count from the log position ``since`` on, unless they oppose only an escalation."""
+    """Return why the earlier requests rule out reusing their files, or None if they do not.
+
+    A rejection counts if it is after the log position ``since``, and does not oppose only an emergency.
+    """
     for ceremony in earlier:
         request = ceremony.request
         is_escalation = any(escalates(request, other.request) for other in earlier)

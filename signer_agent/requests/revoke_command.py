@@ -93,7 +93,7 @@ def request_stop(options: Options, action: Action) -> int:
             return _join(context, joined, params, draft, options)
 
         def find_simultaneous() -> list[Review]:
-            """A colleague who has yet to approve their own request will find the user's in the same way."""
+            """Skip requests without a decision. Their requesters will find the user's request instead."""
             started = {digest for digest, own in context.agent.state.open_ceremonies.items() if own.decisions}
             return [review for review in find_joinable() if review.request.digest in started]
 
@@ -108,9 +108,8 @@ def _find_joinable(context: CommandContext, draft: Request, directory: str) -> l
     agent, joinable = context.agent, []
     own = {found.code for found in review_request(agent, draft, LocalArtifacts(), {}, directory).warnings}
     ceremonies = ceremonies_of(agent.history, draft.product, draft.version)
-    for ceremony in sorted(
-        ceremonies, key=lambda ceremony: -len(ceremony.decisions)
-    ):  # The most advanced first.
+    most_advanced_first = sorted(ceremonies, key=lambda ceremony: -len(ceremony.decisions))
+    for ceremony in most_advanced_first:
         request = ceremony.request
         if (
             request.action is not draft.action

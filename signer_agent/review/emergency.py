@@ -159,7 +159,7 @@ def _describe_follow_up(until: datetime, ratifiers: str, context: CommandContext
 
 
 def _describe_ratifiers(context: CommandContext, emergency: Request, regular: Review | None) -> str:
-    """Name the people who have yet to approve the regular request, unless there is a choice among them."""
+    """Name who must still ratify an emergency, or say "the regular approvers" if others could do it too."""
     state = context.agent.state
     rule = state.policy.find_rule(Action.RELEASE, emergency.product)
     quorum = rule.quorum if rule else ()

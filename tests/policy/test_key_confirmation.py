@@ -80,7 +80,7 @@ def test_a_proposer_cannot_make_the_agent_key_the_signing_key(real: Enrollment) 
     assert real.agent_key in unconfirmed[real.name]
 
 
-def test_a_newcomers_reply_does_not_confirm_the_agent_key_as_an_offline_key() -> None:
+def test_a_new_signers_reply_does_not_confirm_the_agent_key_as_an_offline_key() -> None:
     org = org_from_file()
     config, agent_key = policy_config_of(org.state.root, org.state.policy), key("eve/witness")
     config = replace(config, people={**config.people, **ADD_EVE}, root=config.root | {"eve"})

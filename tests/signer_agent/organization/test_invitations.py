@@ -55,7 +55,7 @@ def test_invitations_from_elsewhere_are_explained_and_change_nothing(
     team.release("1.0")
 
 
-def test_a_newcomer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(team: ProcessOrg) -> None:
+def test_a_new_signer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(team: ProcessOrg) -> None:
     line = invite(team.create_organization(), "add dave security")
     assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
     false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"

@@ -125,7 +125,7 @@ def test_a_reset_needs_a_reply_even_if_the_stolen_key_vouches_for_the_same_new_k
     assert not people.link.proposals
 
 
-def test_a_newcomers_reply_does_not_confirm_an_offline_key_under_the_newcomers_name(people: CliOrg) -> None:
+def test_a_new_signers_reply_does_not_confirm_an_offline_key_under_that_name(people: CliOrg) -> None:
     org, offline = people.org, key("thief/offline")
     config = policy_config_of(org.state.root, org.state.policy)
     config = replace(
