@@ -3,6 +3,7 @@
 
 import re
 import shutil
+import time
 import tomllib
 from datetime import UTC, datetime
 from pathlib import Path
@@ -168,6 +169,7 @@ def test_a_new_log_keeps_releases_unless_it_retires_them(team: ProcessOrg) -> No
     assert team.verify("1.1").exit == 0
 
     guide = Guide("how-to/retire-releases.md", team)
+    time.sleep(1)  # The date has whole seconds, and must be later than the approval of 1.1.
     guide.values["2027-01-01"] = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
     guide.run("alice", "quorumseal policy edit")
     guide.run("bob", "quorumseal policy sign")
