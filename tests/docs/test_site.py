@@ -24,6 +24,8 @@ pytestmark = [
     pytest.mark.skipif(not CHROMIUM, reason="the site was not seen in a browser, for lack of chromium"),
 ]
 REPRESENTATIVE_PAGES = ("index.html", "docs/how-to/index.html", "docs/tutorials/first-release.html")
+BATCHES = 16
+"""The pages are checked in batches, because one test for all pages would exceed the time limit of a test."""
 LAYOUT_PROBLEMS = """() => {
   const scrolls = element => element.scrollWidth > element.clientWidth + 1
   const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom
@@ -116,8 +118,11 @@ def test_representative_pages_are_accessible_and_hide_no_text(page: Page) -> Non
 
 
 @pytest.mark.deep("site")
-def test_all_pages_are_accessible_and_hide_no_text(page: Page, site: Path) -> None:
-    problems = find_problems(page, sorted(str(file.relative_to(site)) for file in site.rglob("*.html")))
+@pytest.mark.parametrize("batch", range(BATCHES))
+def test_all_pages_are_accessible_and_hide_no_text(page: Page, site: Path, batch: int) -> None:
+    paths = sorted(str(file.relative_to(site)) for file in site.rglob("*.html"))
+    assert len(paths) > BATCHES
+    problems = find_problems(page, paths[batch::BATCHES])
     assert not problems, "\n".join(problems)
 
 
