@@ -106,7 +106,7 @@ def download_artifact(
 def _append_rest(client: Transport, sha256: bytes, file: BinaryIO, progress: Progress, room: int) -> bool:
     """Download the rest of a file, and return whether its hash is right. If not, empty the file."""
     file.seek(0)
-    digest = hashlib.file_digest(file, "sha256")  # type: ignore[arg-type]
+    digest = hashlib.file_digest(file, "sha256")  # type: ignore[call-overload]
     done = file.tell()
     with ThreadPoolExecutor(1) as network:
         following = None

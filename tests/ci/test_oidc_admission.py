@@ -62,10 +62,11 @@ class JobEndpoint:
         return self.issuer.mint(ASK.audience, **changed)
 
     def send(self, token: bytes, release: str = "widget@1.0", **changed: Any) -> None:
-        usual = {"artifacts": [canonical_json(subject().to_json())], "evidence": {"junit.xml": REPORT}}
+        changed.setdefault("artifacts", [canonical_json(subject().to_json())])
+        changed.setdefault("evidence", {"junit.xml": REPORT})
         header, message = (
             f"Job {release} {token.decode()}",
-            wire.RequestReleaseForJobRequest(**usual | changed),
+            wire.RequestReleaseForJobRequest(**changed),
         )
         start_for_job(self.org.address, certificate_fingerprint(TLS.certificate), header, message)
 

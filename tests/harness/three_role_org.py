@@ -107,7 +107,8 @@ class ThreeRoleOrg(InMemoryOrg):
         self.change_rule()
 
     def change_settings(self, **changes: Any) -> None:
-        self.change(notes=replace(self.settings, **{"unblocks": None, **changes}).to_json())
+        changes.setdefault("unblocks", None)
+        self.change(notes=replace(self.settings, **changes).to_json())
 
     def commit(
         self,

@@ -70,7 +70,8 @@ class PlatformSigningHost:
         return key
 
     def release(self, **changes: Any) -> Request:
-        return self.org.release(**{"artifacts": tuple(subject(*file) for file in FILES.items())} | changes)
+        changes.setdefault("artifacts", tuple(subject(*file) for file in FILES.items()))
+        return self.org.release(**changes)
 
     def pack(self, asked: Request, files: Iterable[Member] = FILES.items()) -> bytes:
         return tar_of([(BUNDLE, self.org.bundle(asked)), ("status.json", self.org.status_file()), *files])

@@ -153,7 +153,7 @@ def _without_defects() -> Iterator[None]:
     with patch.object(logging.Logger, "handle", lambda _, record: logged.append(record)):
         yield
     for record in (log_record for log_record in logged if log_record.levelno >= logging.ERROR):
-        raise AssertionError(record.getMessage()) from (record.exc_info and record.exc_info[1])
+        raise AssertionError(record.getMessage()) from (record.exc_info[1] if record.exc_info else None)
 
 
 _METHODS: Final = {

@@ -4,7 +4,7 @@
 import struct
 import zlib
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 OVERFLOW = 0xFFFFFFFF
 DESCRIPTORS = {"narrow": "<4s3L", "wide": "<4sL2Q", "unsigned": "<0s3L"}
@@ -121,4 +121,4 @@ def write_zip_with_two_directories(shown: Sequence[Member], hidden: Sequence[Mem
     start = len(write_zip(shown)) - 22
     body, directory = _write_entries(hidden, start)
     comment = body + directory + _write_zip64_end(len(hidden), len(directory), start + len(body))
-    return write_zip([*shown[:-1], Member(**vars(shown[-1]) | {"comment": shown[-1].comment + comment})])
+    return write_zip([*shown[:-1], replace(shown[-1], comment=shown[-1].comment + comment)])
