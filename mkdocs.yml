@@ -118,7 +118,6 @@ nav:
           - docs/how-to/runbooks.md
           - docs/how-to/notifications.md
           - docs/how-to/dashboard.md
-          - docs/how-to/timestamps.md
       - Audit:
           - docs/how-to/audit.md
   - Reference:

@@ -7,7 +7,7 @@ from coordinator.dashboard import service as dashboard
 from coordinator.dashboard.settings import read_dashboard_settings
 from coordinator.notifications import dispatcher as notifications
 from coordinator.release_key import service as release_key
-from coordinator.services import oidc_admission, timestamps
+from coordinator.services import oidc_admission
 from quorumseal.release_key.signing_protocol import read_commands
 
 SERVICES: Final = {
@@ -15,14 +15,12 @@ SERVICES: Final = {
     "dashboard": dashboard.serve,
     "notifications": notifications.serve,
     "release_key": release_key.serve,
-    "timestamps": timestamps.serve,
 }
 SETTINGS_READERS: Final = {
     "ci": oidc_admission.find_job_key,
     "dashboard": read_dashboard_settings,
     "notifications": notifications.find_settings,
     "release_key": read_commands,
-    "timestamps": timestamps.find_authority,
 }
 """For each service, the function that reads its table and raises an error if the table is invalid."""
 TABLES: Final = (*SERVICES, "artifacts", "s3")

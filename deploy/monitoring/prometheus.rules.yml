@@ -34,7 +34,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A service, such as notifications, timestamps, or a release key, is failing. Releases can still be approved."
+          summary: "A service, such as notifications or a release key, is failing. Releases can still be approved."
           action: "Run `quorumseal doctor` to identify the service. Pending work resumes after you fix it."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealservicefails"
       - alert: QuorumsealHolderAwaited

@@ -11,9 +11,7 @@ from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.system.files import on_os_error
 from quorumseal.terminal.untrusted_text import shell_quote
 
-SIDECAR_FILES: Final = frozenset(
-    {"signatures/raw-signatures.json", "timestamps/commit.json", "timestamps/commit.tsr"}
-)
+SIDECAR_FILES: Final = frozenset({"signatures/raw-signatures.json"})
 """The only files that an agent accepts from the coordinator along with a bundle, as ``KIND/NAME``."""
 SIDECAR_DIRECTORIES: Final = tuple(sorted({path.partition("/")[0] for path in SIDECAR_FILES}))
 

@@ -60,7 +60,7 @@ def missing_bundle_error(
     """Return the error for files that have no bundle next to them, with a command that fetches the bundle."""
     reason = "no bundle for it was found in the same directory"
     product, version = _guess_release(files, context, options)
-    if not options.typed or context.trust.status_url is None or options.require_timestamp:
+    if not options.typed or context.trust.status_url is None:
         next_step = (
             f"Download the bundle ({visible(f'{product}@{version}')}{SUFFIX}) from "
             f"{context.trust.organization} into that directory. If the bundle is elsewhere, or inside a "

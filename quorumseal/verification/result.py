@@ -30,8 +30,6 @@ class VerifyOptions(Frozen):
     allow_demo: bool
     offline: bool
     at: datetime
-    require_timestamp: str | None = None
-    """The path of the root certificate of the timestamp authority whose timestamp is required."""
     platform_signed: bool = False
     fetch: bool = False
     """Whether to download the bundle of ``product`` and ``version``, which must both be set."""
@@ -68,8 +66,6 @@ class VerificationResult(Frozen):
     """The time up to which witnesses confirm that the release was not revoked, or None if that is unknown."""
     has_dangerous_root: bool
     """Whether the former keys of a root of trust that the consumer still accepts could forge a release."""
-    timestamped_at: datetime | None = None
-    """The time by which the release was approved, according to a timestamp authority, if one was required."""
     copied_by: str | None = None
     """The release key that vouches for the platform-signed files, or None without ``--platform-signed``."""
 
@@ -145,7 +141,6 @@ class Verified(Frozen):
     bundle: str
     provisional_until: datetime | None
     revocations_known_until: datetime | None
-    timestamped_at: datetime | None
     platform_signed: tuple[str, ...]
     post_quantum: bool
     warnings: tuple[str, ...]
@@ -161,7 +156,6 @@ class Verified(Frozen):
             bundle=result.bundle,
             provisional_until=result.provisional_until,
             revocations_known_until=result.revocations_known_until,
-            timestamped_at=result.timestamped_at,
             platform_signed=result.platform_signed,
             post_quantum=result.post_quantum,
             warnings=result.warnings,

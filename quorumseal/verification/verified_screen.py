@@ -49,9 +49,6 @@ def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[
     )
     if verified.post_quantum:
         screen.say(Severity.PROVED, "This proof is post-quantum.")
-    if stamped := verified.timestamped_at:
-        when = f"no later than {time_text(stamped)}"
-        screen.say(Severity.PROVED, f"The release was approved {when}, according to the timestamp authority.")
     if waivers := verified.request.waivers:
         screen.say(Severity.WARNING, f"These checks were waived: {', '.join(sorted(waivers))}")
     for file, artifact in zip(verified.files, release.artifacts, strict=True):
@@ -149,8 +146,6 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
         "bundle": verified.bundle,
         "policy": release.commit.ceremony.policy.digest,
     }
-    if verified.timestamped_at:
-        result["timestamped_at"] = plain(verified.timestamped_at)
     if verified.copied_by:
         result |= {"platform_signed": verified.platform_signed, "release_key": verified.copied_by}
     return result

@@ -16,7 +16,7 @@ from quorumseal.errors import ExitCode, UserFacingError, exit_code_of
 from quorumseal.terminal.screen import Progress, no_progress
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.bundle_discovery import find_platform_signing_statements
-from quorumseal.verification.hashed_files import directory_of, verify_hashed_files, with_timestamp
+from quorumseal.verification.hashed_files import directory_of, verify_hashed_files
 from quorumseal.verification.result import VerificationResult, Verified, VerifyOptions
 from quorumseal.verification.trust_context import TrustContext, add_adjacent_status, load_trust_context
 
@@ -34,7 +34,6 @@ def verify(
     allow_break_glass: bool = False,
     allow_demo: bool = False,
     offline: bool = False,
-    require_timestamp: AnyPath | None = None,
     platform_signed: bool = False,
     at: datetime | None = None,
 ) -> Verified:
@@ -52,7 +51,6 @@ def verify(
         allow_break_glass: Whether to accept a release that has only an emergency approval.
         allow_demo: Whether to accept a release that was made by ``quorumseal try``.
         offline: Whether to ignore the trust file's ``status_url``.
-        require_timestamp: The root certificate of an authority that must have timestamped the release.
         platform_signed: Whether to accept platform-signed files that only the release key vouches for.
         at: The time at which the release must be valid. The default is the current time.
 
@@ -71,7 +69,6 @@ def verify(
         allow_break_glass=allow_break_glass,
         allow_demo=allow_demo,
         offline=offline,
-        require_timestamp=None if require_timestamp is None else os.fspath(require_timestamp),
         platform_signed=platform_signed,
         at=at or datetime.now(UTC),
     )
@@ -120,8 +117,7 @@ def judge_image(address: str, context: TrustContext, options: VerifyOptions) -> 
     from quorumseal.verification.images import verify_image_reference
 
     try:
-        verified = verify_image_reference(address, context, options)
-        return with_timestamp(verified, options)
+        return verify_image_reference(address, context, options)
     except UserFacingError as error:
         error.warnings += context.warnings
         raise

@@ -34,7 +34,7 @@ _PAUSE_SECONDS: Final = 0.2
 def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[PublishedRelease, VerifiedStatus]:
     """Download and verify the status file and, if an approved request is given, that request's bundle.
 
-    This function rebuilds the signature files from verified signatures. It does not verify timestamps.
+    This function rebuilds the signature files from verified signatures.
     """
     known = agent.state
     request = ceremony.request.digest if ceremony else None
@@ -73,7 +73,7 @@ def try_save_status_file(agent: Agent) -> str | None:
 def _open_sidecars(
     received: Mapping[str, bytes], ceremony: CeremonyState, state: LogState
 ) -> tuple[tuple[str, bytes], ...]:
-    files = {path: data for path, data in received.items() if path.startswith("timestamps/")}
+    files = dict[str, bytes]()
     if (raw := received.get(f"signatures/{RAW_SIGNATURES}")) is not None:
         signed = open_release_key_file(raw, state.root.organization, ceremony.ceremony, state.policy)
         files |= {f"signatures/{name}": data for name, data in signed.items()}

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the guides for phone approvals, notifications, the dashboard, and timestamps."""
+"""Runs the guides for phone approvals, notifications, and the dashboard."""
 
 import json
-import os
 import re
 import shutil
 from base64 import urlsafe_b64decode
@@ -22,7 +21,6 @@ from tests.harness.grpc_org import enrollment_of
 from tests.harness.keys import key
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 from tests.harness.waiting import eventually
-from tests.timestamps.authorities import RealAuthority, openssl_needed
 
 pytestmark = pytest.mark.slow
 TWO = {"alice": "engineering", "bob": "security"}
@@ -82,21 +80,3 @@ def test_the_settings_in_the_guide_to_the_dashboard_are_valid(tmp_path: Path) ->
         settings = read_dashboard_settings(file)
         found.append(settings and (settings.listen, settings.behind_sign_in))
     assert found == [("127.0.0.1:7446", False), ("127.0.0.1:7446", True)]
-
-
-@openssl_needed
-def test_the_guide_to_timestamps_ends_with_a_verified_timestamp(team: ProcessOrg, tmp_path: Path) -> None:
-    guide, authority = Guide("how-to/timestamps.md", team.create_organization(TWO)), RealAuthority(tmp_path)
-    alice, data = team.computer("alice"), team.computer(OPERATOR) / "quorumseal-coordinator"
-    for directory in (alice, data):
-        shutil.copy(authority.root.pem, directory / "clock-root.pem")
-    with authority.serving() as url:
-        restart_with(team, guide.block("toml").replace("https://clock.example/tsa", url))
-        team.release("1.0", approvers="bob")
-        # Unlike rglob, os.walk ignores a draft directory that disappears during the search.
-        eventually(lambda: any("commit.tsr" in files for _, _, files in os.walk(data)))
-        guide.run("alice", "quorumseal fetch")
-    shutil.copy(alice / ".quorumseal/agent-trust.json", alice / "trust.json")
-    guide.run("alice", "quorumseal verify")
-    guide.run("alice", "openssl")
-    guide.check_all_ran()

@@ -24,7 +24,7 @@ MODULES: Final = {
     "documents": "trust checkpoints signatures keys texts",
     "log": "log statements passkeys policy copies",
     "wire": "invitations call-tokens transfers messages",
-    "servers": "http images timestamps job-tokens",
+    "servers": "http images job-tokens",
     "registries": "registries",
     "subprocess_output": "children",
     "download_locations": "places",

@@ -100,7 +100,6 @@ def test_the_error_for_an_unknown_settings_key_names_the_file_and_the_key(
         ("notifications", '[notifications]\npages = "https://a.example"', "pages"),
         ("notifications", '[notifications.chat]\ntype = "slack"', "type"),
         ("ci", '[ci]\nkey = "job.key"', "key"),
-        ("timestamps", '[timestamps]\naddress = "https://a.example"', "address"),
     ],
 )
 def test_the_error_for_an_unknown_key_in_a_service_table_names_the_file_and_the_key(

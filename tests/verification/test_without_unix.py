@@ -39,7 +39,7 @@ import quorumseal
 from datetime import datetime
 from quorumseal.cli import main
 
-for module in ("verification.images", "verification.platform_signed", "interop.rfc3161"):
+for module in ("verification.images", "verification.platform_signed"):
     importlib.import_module(f"quorumseal.{module}")
 verified = quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat(at))
 codes = [main.main([*line.split(), "--trust", "trust.json", "--at", at]) for line in lines]

@@ -41,7 +41,6 @@ def test_the_reference_lists_every_setting_that_an_optional_service_accepts(tabl
         "dashboard": "coordinator/dashboard/settings.py",
         "notifications": "quorumseal/channels/settings.py",
         "release_key": "quorumseal/release_key/signing_protocol.py",
-        "timestamps": "coordinator/services/timestamps.py",
     }
     source = (ROOT / readers[table]).read_text()
     accepted = re.findall(r'"(\w+)"', "".join(re.findall(r"(?:require_known\(|_EMAIL_KEYS:).*", source)))

@@ -164,9 +164,9 @@ def test_an_unusable_backup_is_refused_and_leaves_the_database_unchanged(
 def test_a_backup_does_not_contain_the_key_of_the_phone_links(db_org: DatabaseOrg, tmp_path: Path) -> None:
     store = ServiceStore(db_org.writer)
     link_token(cast(ServiceContext, store), "sha256:00", "pia")
-    store.put_value("timestamps", "widget@1.0", b"a timestamp")
+    store.put_value("notifications", "cursor", b"a position")
     with db_org.writer.storage.reading() as transaction:
         (key,) = (data for data in transaction.connection.scalars(select(papers.c.data)) if len(data) == 32)
     write_backup(db_org.database, tmp_path / "backup", "acme")
     assert key not in (tmp_path / "backup").read_bytes()
-    assert b"a timestamp" in (tmp_path / "backup").read_bytes()
+    assert b"a position" in (tmp_path / "backup").read_bytes()

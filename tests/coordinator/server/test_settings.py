@@ -130,7 +130,6 @@ def test_an_invalid_s3_setting_is_named(line: str) -> None:
         ("[dashboard]\nlisen = 1", "lisen"),
         ("[notifications]\nslak = 1", "slak"),
         ("[release_key]\ncommand = 1", "command"),
-        ("[timestamps]\nuri = 1", "uri"),
         ('log_key = "missing.key"', "missing.key"),
         ('tls_key = "missing.key"', "missing.key"),
         ('database = "missing.db"', "missing.db"),

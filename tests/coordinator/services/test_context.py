@@ -69,7 +69,7 @@ def test_an_invalid_setting_disables_the_service_and_is_logged_with_its_table(
 
 
 def test_a_misspelled_settings_table_is_refused(tmp_path: Path) -> None:
-    (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[dashboard]\n[timestamp]')
-    require_known_tables(file, ["dashboard", "timestamp"])
-    with pytest.raises(UserFacingError, match=r"\[timestamp\] is not a known table"):
-        require_known_tables(file, ["dashboard", "timestamps"])
+    (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[dashboard]\n[notification]')
+    require_known_tables(file, ["dashboard", "notification"])
+    with pytest.raises(UserFacingError, match=r"\[notification\] is not a known table"):
+        require_known_tables(file, ["dashboard", "notifications"])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fuzzes responses from HTTP servers, container registries, timestamp authorities, and OIDC issuers."""
+"""Fuzzes responses from HTTP servers, container registries, and OIDC issuers."""
 
 import json
 import re
@@ -10,13 +10,11 @@ from functools import cache
 from typing import Any, Final
 from unittest.mock import patch
 
-from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.interop.oidc_token import fetch_keys, open_token
-from quorumseal.interop.rfc3161 import open_timestamp_response
 from quorumseal.oci.image_parser import INDEX, MANIFEST
 from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
@@ -24,7 +22,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpResponse, fetch
 from signer_agent.inspection import image_lookup_worker as lookup_worker
 from signer_agent.inspection.image_lookup import ImageQuery
-from tests.fuzz.target import SEEDS, Target, check_honest, refusing
+from tests.fuzz.target import Target, check_honest, refusing
 from tests.harness.documents import START
 from tests.harness.oidc_issuer import FakeOidcIssuer, encode, rsa_key
 
@@ -159,17 +157,6 @@ def images() -> list[bytes]:
     return [b"\n".join([config, manifest]), b"\n".join([config, manifest, index % MANIFEST.encode()])]
 
 
-@cache
-def _authority() -> x509.Certificate:
-    return x509.load_pem_x509_certificate((SEEDS / "timestamp.pem").read_bytes())
-
-
-def read_timestamp(data: bytes) -> None:
-    """Parse a timestamp. Parsing precedes the signature check, so mutated inputs need no new signature."""
-    found = open_timestamp_response(data, b"message", _authority())
-    check_honest(found.latest == START, found)
-
-
 _ISSUERS: Final = FakeOidcIssuer(provider="github"), FakeOidcIssuer(provider="gitlab")
 _HEADER: Final = b'{"alg":"RS256","kid":"first"}'
 
@@ -210,6 +197,5 @@ def job_tokens() -> list[bytes]:
 TARGETS: Final = {
     "http": Target(refusing(read_answers, HttpRequestError, QuorumsealError), answers),
     "images": Target(refusing(read_image), images),
-    "timestamps": Target(refusing(read_timestamp), lambda: [(SEEDS / "timestamp.tsr").read_bytes()]),
     "job-tokens": Target(refusing(read_job_token), job_tokens),
 }

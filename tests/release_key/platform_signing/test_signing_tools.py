@@ -22,7 +22,7 @@ from tests.release_key.platform_signing.services import (
     key_in_vault,
     open_signer,
 )
-from tests.timestamps.authorities import RealAuthority
+from tests.release_key.platform_signing.timestamp_authority import TimestampAuthority
 
 pytestmark = [pytest.mark.slow, pytest.mark.deep("signing-tools")]
 
@@ -219,7 +219,7 @@ def test_cosign_signs_keyless_with_fulcio_and_logs_in_rekor(
     if not os.environ.get("QUORUMSEAL_OWN_NETWORK"):
         pytest.skip("Fulcio, which serves metrics on every address, for lack of a network namespace")
     kind = by_cosign(what, "rekor fulcio tesseract", KEYLESS, BY_IDENTITY)
-    authority, chain = RealAuthority(tmp_path), tmp_path / "chain.pem"
+    authority, chain = TimestampAuthority(tmp_path), tmp_path / "chain.pem"
     chain.write_bytes(authority.signer.pem.read_bytes() + authority.root.pem.read_bytes())
     with authority.serving() as address:
         environment = vault.environment | {"TSA": address, "TSA_CHAIN": str(chain)}
