@@ -2,7 +2,7 @@
 """The ``quorumseal coordinator init`` command, which creates a data directory and invites the signers."""
 
 import sys
-from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser, ArgumentTypeError
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import closing
@@ -79,7 +79,6 @@ class Options(CommandOptions, DataDirOption, LayoutOptions, release_pipeline.Pip
     product: list[str]
     signer: list[tuple[str, set[str]]]
     policy: str | None
-    demo: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -104,7 +103,6 @@ def add_arguments(parser: ArgumentParser) -> None:
     release_pipeline.add_pipeline_options(parser)
     add_layout_options(parser)
     add_directory_option(parser)
-    parser.add_argument("--demo", action="store_true", help=SUPPRESS)
 
 
 def run(options: Options) -> int:
@@ -156,7 +154,7 @@ def _service_settings(options: Options) -> Iterator[str]:
 
 
 def _choose_policy_file(options: Options) -> str:
-    drafting = options.product, options.signer, options.demo, options.job, options.account, options.publisher
+    drafting = options.product, options.signer, options.job, options.account, options.publisher
     if options.policy is not None and not any(drafting):
         return read_policy_file(options.policy)
     if options.policy is not None or not (options.product and options.signer):
@@ -167,7 +165,7 @@ def _choose_policy_file(options: Options) -> str:
     for name, roles in options.signer:
         roles_of[name] |= roles
     products = list(dict.fromkeys(options.product))
-    settings = release_pipeline.suggest_settings(options, products, demo=options.demo)
+    settings = release_pipeline.suggest_settings(options, products)
     return suggest_policy_file(options.organization, products, roles_of, settings)
 
 

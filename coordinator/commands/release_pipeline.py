@@ -66,7 +66,7 @@ def add_pipeline_options(parser: ArgumentParser) -> None:
     add("--publisher PACKAGE", r"(pypi|npm):(.+)", "pypi:widget or npm:@acme/widget", "where to publish")
 
 
-def suggest_settings(options: PipelineOptions, products: list[str], *, demo: bool) -> PolicySettings:
+def suggest_settings(options: PipelineOptions, products: list[str]) -> PolicySettings:
     """Return the first policy's settings, with the status URL, CI job, and target from the options."""
     job, users, package = options.job, options.account or [], options.publisher
     if bool(job) != bool(users) or ((job or package) and len(products) > 1):
@@ -80,7 +80,6 @@ def suggest_settings(options: PipelineOptions, products: list[str], *, demo: boo
         raise UserFacingError("usage.arguments", f"The CI system at {visible(job[2])} is unknown", next_step)
     accounts = tuple(CiAccount(host=job[2], name=user[1], number=user[2]) for user in users) if job else None
     return PolicySettings(
-        demo=demo,
         status_url=f"{options.url[0]}/bundles/status.json" if options.url else None,
         jobs=(_suggest_job(products[0], *job.groups()),) if job else None,
         accounts=accounts,

@@ -13,7 +13,7 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from signer_agent.release_key.create_command import COMPARE_FILES
-from tests.harness.process_org import ProcessOrg, free_address, open_process_org
+from tests.harness.process_org import THREE, ProcessOrg, demo_policy, free_address, open_process_org
 from tests.harness.threshold_org import HOLDERS, PASSPHRASE, ThresholdOrg
 from tests.harness.waiting import eventually
 from tests.release_key.consumer_commands import FILE, accepts, line_of, pin
@@ -202,7 +202,9 @@ def test_a_share_from_a_demo_signs_the_demo_but_no_release_of_a_real_organizatio
 ) -> None:
     (tmp_path / "demo").mkdir()
     with open_process_org(tmp_path / "demo") as players:
-        demo = ThresholdOrg(players.create_organization(options="--demo --publish-to web"), HOLDERS[:2])
+        demo = ThresholdOrg(
+            players.create_organization(options="--publish-to web", policy=demo_policy(THREE)), HOLDERS[:2]
+        )
         key = (demo.set_up() / "acme.pem").read_bytes()
         demo.release("widget@1.0")
         demo.check_signed("widget@1.0", key)

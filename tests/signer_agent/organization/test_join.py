@@ -6,7 +6,7 @@ import pytest
 
 from quorumseal.keys.key_loader import read_public_key
 from quorumseal.policy.fingerprints import read_fingerprint
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import OPERATOR, ProcessOrg, demo_policy
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
 
 pytestmark = pytest.mark.slow
@@ -14,8 +14,14 @@ pytestmark = pytest.mark.slow
 PLAIN = "--no-passphrase --yes"
 
 
-def invite_two(team: ProcessOrg, options: str = "") -> dict[str, str]:
-    plan = f"acme --product widget --signer alice=engineering --signer bob=security {options}"
+DEMO_POLICY = demo_policy({"alice": "engineering", "bob": "security"})
+
+
+def invite_two(team: ProcessOrg, policy: str = "") -> dict[str, str]:
+    plan = "acme --product widget --signer alice=engineering --signer bob=security"
+    if policy:
+        (team.computer(OPERATOR) / "policy.toml").write_text(policy)
+        plan = "acme --policy policy.toml"
     answer = team.run(
         OPERATOR, f"coordinator init {plan} --address {team.address} --listen {team.address} --json"
     )
@@ -75,20 +81,20 @@ def test_an_initial_signer_joins_with_an_ssh_agent_key_even_if_autostart_fails(
     assert "is not loaded in an ssh-agent" in gone.text
 
 
-@pytest.mark.parametrize("kind", ["", "--demo"])
+@pytest.mark.parametrize("policy", ["", DEMO_POLICY], ids=["real", "demo"])
 def test_an_unattended_join_does_not_trust_an_invented_organization_behind_a_tunnel(
-    team: ProcessOrg, kind: str
+    team: ProcessOrg, policy: str
 ) -> None:
-    team.create_organization(options=kind)  # The attacker has every key, and serves it on loopback.
+    team.create_organization(policy=policy)  # The attacker has every key, and serves it on loopback.
     invitation = team.run(OPERATOR, "coordinator invite victim --json").json["invitation"]
     joined = team.run("victim", f"join {invitation} {PLAIN} --no-wait --json", exit_code=None)
     assert not (team.computer("victim") / ".quorumseal/agent-trust.json").exists()
     assert (joined.exit, joined.json["code"]) == (3, "join.code")
 
 
-@pytest.mark.parametrize("kind", ["", "--demo"])
-def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: ProcessOrg, kind: str) -> None:
-    lines = invite_two(team, kind)
+@pytest.mark.parametrize("policy", ["", DEMO_POLICY], ids=["real", "demo"])
+def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: ProcessOrg, policy: str) -> None:
+    lines = invite_two(team, policy)
     assert team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait --json").json.get("code") is None
     bob = team.run("bob", f"join {lines['bob']} {PLAIN} --no-wait --json").json
     assert bob["awaited"] == ["alice", "bob"]
