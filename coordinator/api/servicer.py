@@ -252,8 +252,8 @@ class CoordinatorServicer:
             bundle=found.bundle,
             status_file=found.status,
             published_locations=found.places,
-            sidecar_files=dict(found.beside),
-            pending_sidecars={sidecar.service: sidecar.trouble for sidecar in found.pending_sidecars},
+            raw_signatures=found.raw_signatures,
+            signing_delay=found.signing_delay,
         )
 
     async def ReadLog(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:

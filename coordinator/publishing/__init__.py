@@ -6,6 +6,6 @@ builds them. ``bundle_writer`` runs one thread for each publish directory, which
 writes whatever is missing. It also returns the same files to agents that request them over the API.
 ``publish_bucket`` lets object storage take the place of a directory.
 
-``service_store`` holds the state of services, and the extra files that they publish next to a bundle, such as
-signatures for other tools.
+``service_store`` holds the state of services, and the release key's signature files, which are published next
+to a bundle.
 """

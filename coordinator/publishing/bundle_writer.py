@@ -2,7 +2,7 @@
 """Keeps the bundles and the status file in each publish directory up to date, and retries after failures.
 
 Each directory or bucket has its own thread. The thread writes the status file, each new bundle with its
-sidecar files, and then a bookmark from which it can resume. Files in a directory are replaced atomically.
+signature files, and then a bookmark from which it can resume. Files in a directory are replaced atomically.
 """
 
 import os
@@ -20,17 +20,18 @@ from coordinator.log.head import LogHead
 from coordinator.process.threads import Worker
 from coordinator.publishing.documents import STATUS_NAME, StatusSigner, write_bundle
 from coordinator.publishing.publish_bucket import PublishBucket
-from coordinator.publishing.service_store import ServiceStore, read_sidecar_files
+from coordinator.publishing.service_store import ServiceStore, read_signature_files
 from coordinator.storage.bucket import UNREACHABLE, BucketSettings
 from coordinator.storage.transaction import LabelCache, Transaction
 from coordinator.writer.writer import Writer
-from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.release_key.signature_directory import write_signature_files
+from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState
-from quorumseal.rpc.transport import PendingSidecar, PublishedRelease
+from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.rules.bundle_builder import bundle_name, changes_publication, witnessed_since
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.threshold.waiting import WAITING
@@ -82,9 +83,9 @@ class PublishDirectory(Frozen, kw_only=False):
         with self._working(name) as directory:
             _write(directory, name, data)
 
-    def replace_sidecars(self, release: str, files: Mapping[str, bytes]) -> None:
-        """Make these the only sidecar files next to a release's bundle."""
-        write_sidecars(str(self.path), release, files.items())
+    def replace_signature_files(self, release: str, files: Mapping[str, bytes]) -> None:
+        """Make these the only signature files next to a release's bundle."""
+        write_signature_files(str(self.path), release, files)
 
     @contextmanager
     def _working(self, name: str) -> Iterator[int]:
@@ -162,17 +163,17 @@ class BundleWriter:
         of_services = failures[:MAX_REPORTED_SERVICE_ERRORS]
         return [*filter(None, (sync.obstacle for sync in self._syncs)), *of_services]
 
-    def put_beside(self, service: str, release: str, files: Mapping[str, bytes]) -> None:
-        """Store a service's files for a release, and write them next to its bundle in every directory.
+    def publish_signatures(self, release: str, files: Mapping[str, bytes]) -> None:
+        """Store a release's signature files, and write them next to its bundle in every directory.
 
-        This runs in the service's thread, which reports and retries a failure. The bucket comes last, and is
+        This runs in the exporter's thread, which reports and retries a failure. The bucket comes last, and is
         not contacted while it is unreachable, so that it cannot delay withdrawals from the directories.
         """
-        self.service_store.put_files(service, release, files)
+        self.service_store.put_signature_files(release, files)
         for sync in self._syncs:
             if (obstacle := sync.obstacle) and UNREACHABLE in obstacle.reason:
                 raise UserFacingError(obstacle.code, obstacle.reason, obstacle.next_step)
-            sync.sync_sidecar_files(release)
+            sync.sync_signature_files(release)
 
     def has_published(self, request: str) -> bool:
         """Return whether the bundle for this request digest is in every publish directory."""
@@ -188,7 +189,7 @@ class BundleWriter:
         head, status = self._statuses.find_status()
         if head is None or status is None:
             raise QuorumsealError("status.missing")
-        name, bundle, beside, pending = "", b"", dict[str, bytes](), tuple[PendingSidecar, ...]()
+        name, bundle, raw_signatures, delay = "", b"", b"", None
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
                 ceremony = load_ceremony(transaction, request)
@@ -197,10 +198,10 @@ class BundleWriter:
                     validity_of(ceremony, head.state, transaction, at=self._writer.clock.now()).condition
                     is Validity.GOOD
                 )
-            if is_valid:
-                # Check the exports first, so that the files of every completed export are included.
-                pending = self.service_store.find_pending_sidecars(ceremony)
-                beside = self.service_store.find_files(ceremony)
+            if is_valid and find_release_key(head.state.policy, ceremony.request.product):
+                # Check the delay first, so that the signatures of a completed export are included.
+                delay = self.service_store.find_signing_delay(ceremony)
+                raw_signatures = self.service_store.read_raw_signatures(ceremony)
         end = time.monotonic() + MAX_SYNC_WAIT_SECONDS
         places = (sync.find_place(head, name, bundle, until=end) for sync in self._syncs)
         return PublishedRelease(
@@ -208,8 +209,8 @@ class BundleWriter:
             bundle=bundle,
             status=status,
             places=tuple(filter(None, places)),
-            beside=tuple(beside.items()),
-            pending_sidecars=pending,
+            raw_signatures=raw_signatures,
+            signing_delay=delay,
         )
 
 
@@ -228,7 +229,7 @@ class DirectorySync:
         self.obstacle: UserFacingError | None = None
         self._state: LogState | None = None
         self._reached = 0
-        self._moved, self._sidecar_lock = threading.Condition(), threading.Lock()
+        self._moved, self._signatures_lock = threading.Condition(), threading.Lock()
 
     def wake(self, head: LogHead) -> None:
         """Wake the worker only if the published files change, since a needless pass delays the next one."""
@@ -254,12 +255,12 @@ class DirectorySync:
                 return f"{self._directory.path}/{name or STATUS_NAME}"
         return None
 
-    def sync_sidecar_files(self, release: str) -> None:
-        """Update a release's sidecar files in the directory to match the database."""
-        with self._sidecar_lock:
+    def sync_signature_files(self, release: str) -> None:
+        """Update a release's signature files in the directory to match the database."""
+        with self._signatures_lock:
             with self._writer.storage.reading() as transaction:
-                files = read_sidecar_files(transaction, release)
-            self._directory.replace_sidecars(release, files)
+                files = read_signature_files(transaction, release)
+            self._directory.replace_signature_files(release, files)
 
     def _work(self) -> float:
         if not self._writer.is_serving:
@@ -299,7 +300,7 @@ class DirectorySync:
             for ceremony, (name, bundle) in zip(ceremonies, bundles, strict=True):
                 _, status = self._publish_status(status)  # A revocation must not wait for a long backlog.
                 self._directory.add(name, bundle)
-                self.sync_sidecar_files(ceremony.release)
+                self.sync_signature_files(ceremony.release)
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The progress records that a ``ReleaseExporter`` stores in the coordinator's database."""
+"""The progress records that the ``ReleaseExporter`` stores in the coordinator's database."""
 
 from collections.abc import Callable
 from typing import Final
@@ -7,14 +7,15 @@ from typing import Final
 from coordinator.publishing.release_scans import Scan
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
+from quorumseal.release_key import DIRECTORY
 from quorumseal.threshold.waiting import AwaitedHolder
 
 CURSOR_KEY: Final = "agenda"
-"""The database key under which a service's ``ExportCursor`` is stored."""
+"""The database key under which the ``ExportCursor`` is stored."""
 
 
 class ExportCursor(Document):
-    """The log position that an exporter has reached, and the releases that it still has to process."""
+    """The log position that the exporter has reached, and the releases that it still has to process."""
 
     TYPE = "https://quorumseal.dev/agenda/v1"
 
@@ -27,30 +28,26 @@ class ExportCursor(Document):
 
 
 class ExportRecord(Document):
-    """Records that an exporter has started to publish files for a release, and whether it has finished."""
+    """Records that the exporter has started to publish files for a release, and whether it has finished."""
 
     TYPE = "https://quorumseal.dev/exported/v1"
 
     request: Digest
-    edition: str
+    key: str
+    """The ID of the product's release key, if it has one. After a change, the release is signed again."""
     is_done: bool = False
     awaited: tuple[AwaitedHolder, ...] | None = None
     """The key share holders because of which the last attempt failed."""
 
 
-def find_export(
-    get_value: Callable[[str, str], bytes | None], service: str, release: str
-) -> ExportRecord | None:
-    """Return a service's record for a release, or None if the service has published nothing for it."""
-    stored = get_value(service, f"release {release}")
+def find_export(get_value: Callable[[str, str], bytes | None], release: str) -> ExportRecord | None:
+    """Return the record for a release, or None if no signatures have been published for it."""
+    stored = get_value(DIRECTORY, f"release {release}")
     return None if stored is None else read_file(stored, ExportRecord)
 
 
 def store_export(
-    put_value: Callable[[str, str, bytes | None], None],
-    service: str,
-    release: str,
-    record: ExportRecord | None,
+    put_value: Callable[[str, str, bytes | None], None], release: str, record: ExportRecord | None
 ) -> None:
-    """Store a service's record for a release, or delete the record if ``record`` is None."""
-    put_value(service, f"release {release}", None if record is None else write_file(record))
+    """Store the record for a release, or delete the record if ``record`` is None."""
+    put_value(DIRECTORY, f"release {release}", None if record is None else write_file(record))

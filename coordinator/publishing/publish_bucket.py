@@ -6,10 +6,10 @@ from contextlib import contextmanager
 from hashlib import sha256
 
 from coordinator.storage.bucket import Bucket, BucketSettings
-from quorumseal.artifacts.sidecars import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.strict_json.values import check_artifact_name
+from quorumseal.release_key import DIRECTORY
 
 
 class PublishBucket:
@@ -43,15 +43,15 @@ class PublishBucket:
                     f"{self.path} returned wrong bytes for {name}. Check the service and its users."
                 )
 
-    def replace_sidecars(self, release: str, files: Mapping[str, bytes]) -> None:
+    def replace_signature_files(self, release: str, files: Mapping[str, bytes]) -> None:
+        directory = f"{release}.{DIRECTORY}"
         # A name may come from a backup that was tampered with, so check it to prevent path traversal.
-        wanted = {f"{release}.{check_artifact_name(path)}": data for path, data in files.items()}
+        wanted = {f"{directory}/{check_artifact_name(name)}": data for name, data in files.items()}
         with _reporting_failures():
-            for directory in (f"{release}.{kind}" for kind in SIDECAR_DIRECTORIES):
-                for name in self._bucket.list(directory).keys() - wanted.keys():
-                    self._bucket.delete(name)
-                for name in (name for name in wanted if name.startswith(f"{directory}/")):
-                    self.replace(name, wanted[name])
+            for name in self._bucket.list(directory).keys() - wanted.keys():
+                self._bucket.delete(name)
+        for name, data in wanted.items():
+            self.replace(name, data)
 
 
 @contextmanager

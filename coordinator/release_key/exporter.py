@@ -8,9 +8,9 @@ goes into them. A compromised signing host therefore cannot make the coordinator
 import logging
 from collections.abc import Mapping
 
+from coordinator.release_key.export_queue import is_recent
 from coordinator.release_key.threshold_signer import ThresholdSigner
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import is_recent
 from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.release_key import DIRECTORY
 from quorumseal.release_key.signatures import files_of, messages_of
@@ -27,17 +27,8 @@ from quorumseal.release_key.signing_protocol import (
     request_signatures,
 )
 from quorumseal.replay.ceremony_state import CeremonyState
-from quorumseal.replay.log_state import LogState, find_witnessed_status
+from quorumseal.replay.log_state import find_witnessed_status
 from quorumseal.statements.policy_settings import is_demo, threshold_keys_of
-
-
-def edition_of(state: LogState, ceremony: CeremonyState) -> str:
-    """Return the ID of the product's release key.
-
-    When the policy assigns a different release key to the product, the release is signed again with that key.
-    """
-    key = find_release_key(state.policy, ceremony.request.product)
-    return "" if key is None else key.id
 
 
 def make_files(

@@ -12,11 +12,11 @@ from typing import Final
 
 from coordinator.api.service_calls import ReleaseKeyCalls
 from coordinator.publishing.export_progress import CURSOR_KEY
-from coordinator.release_key.exporter import edition_of, make_files
+from coordinator.release_key.export_queue import ReleaseExporter
+from coordinator.release_key.exporter import make_files
 from coordinator.release_key.policy_updates import PolicySender
 from coordinator.release_key.threshold_signer import CERTIFICATES, ThresholdSigner
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import QuorumsealError
 from quorumseal.release_key import DIRECTORY
 from quorumseal.rpc.transport import MAX_WAITING_SIGNATURES, ReleaseKeyStatus
@@ -36,7 +36,7 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
             return
     # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
     threading.Thread(target=sender.follow, args=(stop,), name="policy sender", daemon=True).start()
-    exporter = ReleaseExporter(context, DIRECTORY, partial(make_files, context, signer), edition=edition_of)
+    exporter = ReleaseExporter(context, partial(make_files, context, signer))
 
     def prepare() -> None:
         with context.log() as (state, _):

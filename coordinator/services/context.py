@@ -29,7 +29,6 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import read_entry
 from quorumseal.messages.holders import HoldersAwaitedError
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.release_key import DIRECTORY
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
@@ -55,7 +54,7 @@ class ServiceContext:
         self._grown, self._local = threading.Condition(), threading.local()
         self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
         self.get_value, self.put_value = self._store.get_value, self._store.put_value
-        self.put_beside = bundle_writer.put_beside
+        self.publish_signatures = bundle_writer.publish_signatures
         self.release_keys: ReleaseKeyCalls | None = None
         """Answers the RPCs about release keys. The release key service sets it."""
         self.job_admission: JobAdmission | None = None
@@ -147,15 +146,10 @@ class ServiceContext:
         Without a release, this reads only memory, and omits the old releases that holders have refused.
         """
         if release:
-            record = find_export(self.get_value, DIRECTORY, release)
+            record = find_export(self.get_value, release)
             return {release: record.awaited} if record and record.awaited else {}
         errors = self._store.errors.copy().items()
         return {name: error.holders for (_, name), error in errors if isinstance(error, HoldersAwaitedError)}
-
-    def expect(self, service: str) -> None:
-        """Declare that a service publishes files for releases, so that ``fetch`` can report pending ones."""
-        with self._grown:
-            self._store.expected |= {service}
 
     def report(self, service: str, about: str, error: UserFacingError | None) -> bool:
         """Record or clear a service's current error, as ``ErrorReporter`` describes."""

@@ -7,5 +7,5 @@ and from the coordinator's artifact storage are in ``quorumseal.rpc.artifact_tra
 ``digests`` expands the paths on a command line to files and hashes them. During a review, ``local_copies``
 locates the approver's own copies of the requested artifacts, and ``downloads`` fetches missing ones from the
 URL that the requester provided. ``local_copies`` also detects a container image manifest that is disguised as
-an ordinary file. ``sidecars`` writes the extra files that are published next to a bundle.
+an ordinary file.
 """

@@ -9,7 +9,7 @@ The two sides do not trust each other, so both run the code in this package.
 ``signing_conditions`` decides when the key may sign, and ``signatures`` derives what is signed from the
 release request. ``signing_protocol`` defines the messages between the coordinator and a signing host, and
 ``policy_receipts`` proves that a host has the active policy. ``platform_statement`` links platform-signed
-files to the approved files.
+files to the approved files. ``signature_directory`` writes the signatures next to a bundle.
 
 A threshold key signs the same messages, but is split among several agents (see ``quorumseal.threshold``).
 """

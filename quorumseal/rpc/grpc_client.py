@@ -14,7 +14,6 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from quorumseal.artifacts.sidecars import SIDECAR_FILES
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.proofs.log.merkle import HASH_SIZE
@@ -42,7 +41,6 @@ from quorumseal.rpc.transport import (
     CoordinatorTimeBudget,
     LogPage,
     PendingPolicyChanges,
-    PendingSidecar,
     PublishedRelease,
     ReleaseKeyStatus,
 )
@@ -152,15 +150,8 @@ class GrpcTransport:
                 bundle=answer.bundle,
                 status=answer.status_file,
                 places=at_most(MAX_PLACES, answer.published_locations),
-                # Files with other names are dropped. Otherwise, a malicious coordinator could overwrite an
-                # artifact, or plant a program or a shortcut among the files that a release's owner publishes.
-                beside=tuple(
-                    sorted(file for file in answer.sidecar_files.items() if file[0] in SIDECAR_FILES)
-                ),
-                pending_sidecars=tuple(
-                    PendingSidecar(service=check_name(name), trouble=answer.pending_sidecars[name])
-                    for name in at_most(MAX_PLACES, sorted(answer.pending_sidecars))
-                ),
+                raw_signatures=answer.raw_signatures,
+                signing_delay=answer.signing_delay if answer.HasField("signing_delay") else None,
             )
 
     def get_pending(self) -> PendingPolicyChanges:

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from math import inf
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, field
 from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
@@ -84,25 +84,20 @@ class PendingPolicyChanges(Frozen):
     """The names of the people who have been invited but have not enrolled yet."""
 
 
-class PendingSidecar(Frozen):
-    """Output that a service has not yet published for a release."""
-
-    service: str
-    trouble: str
-    """The reason for the delay, or an empty string if the work is still in progress."""
-
-
 class PublishedRelease(Frozen):
-    """One release's bundle, the status file, and any files that services generated for the release."""
+    """One release's bundle, the status file, and the release key's signatures."""
 
     bundle_name: str
     bundle: bytes
     status: bytes
     places: tuple[str, ...]
     """The locations where the coordinator has published the files."""
-    beside: tuple[tuple[str, bytes], ...] = ()
-    """The path (``KIND/NAME``) and content of each sidecar file, if the release is valid."""
-    pending_sidecars: tuple[PendingSidecar, ...] = ()
+    raw_signatures: bytes = b""
+    """The unverified content of ``raw-signatures.json``. It is empty unless the release is valid."""
+    signing_delay: str | None = None
+    """Why the signatures are not ready. It is empty while they are being made, and None if none are due."""
+    signature_files: Mapping[str, bytes] = field(default_factory=dict)
+    """The files that the agent has rebuilt from verified signatures. A transport never sets them."""
 
 
 class ReleaseKeyStatus(Frozen):

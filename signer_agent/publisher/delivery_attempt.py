@@ -10,10 +10,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.severity import Severity
+from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.receipts import published_targets
@@ -145,7 +145,7 @@ class DeliveryAttempt:
         documents = {"STATUS": (STATUS_NAME, published.status)}
         if with_bundle:
             documents["BUNDLE"] = bundle_name(self._ceremony), published.bundle
-            write_sidecars(str(self._work), self._ceremony.release, published.beside)
+            write_signature_files(str(self._work), self._ceremony.release, published.signature_files)
         for variable, (name, content) in documents.items():
             (self._work / name).write_bytes(content)
             self._variables[variable] = str(self._work / name)

@@ -6,7 +6,6 @@ a different version of the log (a split view), or signature files that the relea
 """
 
 import time
-from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -16,7 +15,7 @@ from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
-from quorumseal.release_key.signatures import RAW_SIGNATURES, open_release_key_file
+from quorumseal.release_key.signatures import open_release_key_file
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState, find_witnessed_status, revocations_of
@@ -27,7 +26,7 @@ from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
 STATUS_NAME: Final = "status.json"
-MAX_SIDECAR_SECONDS: Final = 15.0
+MAX_SIGNING_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.2
 
 
@@ -38,7 +37,7 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
     """
     known = agent.state
     request = ceremony.request.digest if ceremony else None
-    published = _wait_for_sidecars(agent, request)
+    published = _wait_for_signatures(agent, request)
     # The status file can be newer than the local log. Sync again to check that it is from the same log.
     since = agent.sync()
     try:
@@ -46,7 +45,9 @@ def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[Publi
         check_status(status, known, since, agent.history)
         if ceremony is not None:
             _check_bundle(agent, published.bundle, ceremony, status)
-            published = replace(published, beside=_open_sidecars(dict(published.beside), ceremony, since))
+            if raw := published.raw_signatures:
+                files = open_release_key_file(raw, since.root.organization, ceremony.ceremony, since.policy)
+                published = replace(published, signature_files=files)
     except QuorumsealError as error:
         reason = f"Nothing was written, because the coordinator's response failed verification ({error.code})"
         code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.response"
@@ -70,21 +71,12 @@ def try_save_status_file(agent: Agent) -> str | None:
     return None
 
 
-def _open_sidecars(
-    received: Mapping[str, bytes], ceremony: CeremonyState, state: LogState
-) -> tuple[tuple[str, bytes], ...]:
-    files = dict[str, bytes]()
-    if (raw := received.get(f"signatures/{RAW_SIGNATURES}")) is not None:
-        signed = open_release_key_file(raw, state.root.organization, ceremony.ceremony, state.policy)
-        files |= {f"signatures/{name}": data for name, data in signed.items()}
-    return tuple(files.items())
-
-
-def _wait_for_sidecars(agent: Agent, request: str | None) -> PublishedRelease:
-    ends_at = time.monotonic() + MAX_SIDECAR_SECONDS
+def _wait_for_signatures(agent: Agent, request: str | None) -> PublishedRelease:
+    ends_at = time.monotonic() + MAX_SIGNING_SECONDS
     while True:
         published = agent.transport.get_published(request)
-        if all(sidecar.trouble for sidecar in published.pending_sidecars) or time.monotonic() > ends_at:
+        is_being_signed = published.signing_delay == ""
+        if not is_being_signed or time.monotonic() > ends_at:
             return published
         time.sleep(_PAUSE_SECONDS)
 

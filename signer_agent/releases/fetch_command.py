@@ -6,20 +6,18 @@ from argparse import ArgumentParser
 from collections.abc import Mapping
 from typing import Final
 
-from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
-from quorumseal.release_key import DIRECTORY
+from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.rules.bundle_builder import bundle_name
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.image_file_split import images_in
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.files import check_usable_names, on_os_error, replace_file
-from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import verdict_line
 from quorumseal.terminal.times import time_text
@@ -122,16 +120,16 @@ def _fetch_status(context: CommandContext, directory: str) -> None:
 def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
     ceremony = _find_valid_release(context, release)
     published, _ = fetch_published(context.agent, ceremony)
-    check_usable_names([bundle_name(ceremony), *(path for path, _ in published.beside)])
+    check_usable_names([bundle_name(ceremony)])
     # Write the status file first, so that a new bundle is never in a directory with an older status file.
     # The bundle's file name is computed locally, because a name from the coordinator would be untrusted.
     status, bundle = _write(
         directory, {STATUS_NAME: published.status, bundle_name(ceremony): published.bundle}
     )
-    sidecars = write_sidecars(directory, ceremony.release, published.beside)
+    signatures = write_signature_files(directory, ceremony.release, published.signature_files)
     record = context.record(release)
     has_files, command = _verify_command(context, ceremony, directory, bundle, status)
-    is_unsigned = any(sidecar.service == DIRECTORY for sidecar in published.pending_sidecars)
+    is_unsigned = published.signing_delay is not None
     waits = fetch_waits(context.agent, ceremony.release) if is_unsigned else []
     if context.as_json:
         print_json(
@@ -140,8 +138,8 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
                 "record": plain(record),
                 "bundle": bundle,
                 "status": status,
-                "beside": sidecars,
-                "pending_sidecars": plain(published.pending_sidecars),
+                "signatures": signatures,
+                "signing_delay": published.signing_delay,
                 "awaited_holders": plain(waits[0].holders if waits else ()),
                 "verify": command,
             }
@@ -151,18 +149,19 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
     screen.say(Severity.PROVED, f"Downloaded and verified {shell_quote(bundle)} and {shell_quote(status)}.")
     if (verdict := verdict_line(record, context.viewer))[0] is not Severity.PROVED:
         screen.say(*verdict)
-    if sidecars:
-        names = names_text([*map(shell_quote, sidecars)])
-        screen.say(Severity.FACT, f"Also downloaded {names}, for verification with other tools.")
-    screen.add(f"Distribute {'all of these' if sidecars else 'both'} files together with the release files.")
-    for sidecar in published.pending_sidecars:
-        if waits and sidecar.service == DIRECTORY:
-            screen.say(Severity.WARNING, f"{waits[0].reason}. To get the signature files, fetch again later.")
-            screen.command(waits[0].next_step, waits[0].command)
-            continue
-        cause = visible(sidecar.trouble or "") or f"{sidecar.service} is still processing {release}"
-        advice = "To get the remaining files, run this command again later, or notify the operator."
-        screen.say(Severity.WARNING, f"Some files are not available yet: {cause}. {advice}")
+    if signatures:
+        name = shell_quote(signatures)
+        screen.say(Severity.FACT, f"Also downloaded {name}, for verification with other tools.")
+    screen.add(
+        f"Distribute {'all of these' if signatures else 'both'} files together with the release files."
+    )
+    if waits:
+        screen.say(Severity.WARNING, f"{waits[0].reason}. To get the signature files, fetch again later.")
+        screen.command(waits[0].next_step, waits[0].command)
+    elif is_unsigned:
+        cause = visible(published.signing_delay or "the release key is still signing")
+        advice = "Run this command again later, or notify the operator."
+        screen.say(Severity.WARNING, f"The signature files are not available yet: {cause}. {advice}")
     screen.line()
     purpose = "To verify the release as a user would"
     screen.command(f"{purpose}:" if has_files else f"{purpose}, add the release files and run:", command)

@@ -174,7 +174,7 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
     for name in ("bob", "carol"):
         team.run(name, f"approve widget@{version} {file} --download {accept_warnings} --yes")
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
-    wait_until("all files are published", lambda: not team.run("alice", fetch).json["pending_sidecars"])
+    wait_until("all files are published", lambda: team.run("alice", fetch).json["signing_delay"] is None)
     shutil.copy(team.computer("consumer") / "trust.json", offer.directory)
     _run_target(offer, version)
     return offer

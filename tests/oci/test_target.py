@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
@@ -15,6 +14,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.oci.referrers import fetch_attachments, push_attachment
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.release_key.signatures import files_of, messages_of
 from quorumseal.statements.image_file_split import digest_text
 from quorumseal.statements.policy_settings import Target
@@ -76,7 +76,7 @@ class Publisher:
             message: key.sign(message) for message in messages_of("acme", request, policy, key.public)
         }
         data = files_of("acme", request, policy, key.public, signatures)["images.json"]
-        write_sidecars(".", f"widget@{version}", [("signatures/images.json", data)])
+        write_signature_files(".", f"widget@{version}", {"images.json": data})
         return data
 
     @property

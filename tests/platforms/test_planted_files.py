@@ -11,8 +11,6 @@ import pytest
 from quorumseal.cli import main
 from quorumseal.errors import UnsupportedLibraryError, UserFacingError
 from quorumseal.keys import key_loader, ssh_agent
-from quorumseal.rpc.grpc_client import GrpcTransport
-from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from signer_agent.review.evidence import save_evidence
 
 SHORTCUTS = ["a.pdf.lnk", "a.URL", "a.scf", "a.library-ms", "a.searchConnector-ms", "d/Desktop.ini"]
@@ -30,20 +28,6 @@ def test_saved_evidence_is_never_a_shortcut_or_a_program(name: str, tmp_path: Pa
     save_evidence({name: b"", "Tests.XML": b"", "sbom": b""}, str(tmp_path / "saved"))
     names = sorted(path.name for path in (tmp_path / "saved").iterdir())
     assert names == [f"1-{name.replace('/', '_')}.bin", "2-Tests.XML", "3-sbom"]
-
-
-@pytest.mark.parametrize("name", [*SHORTCUTS, "setup.exe", "SHA256SUMS.exe", "widget.tgz", "a/SHA256SUMS"])
-def test_a_coordinator_cannot_add_a_sidecar_file_with_a_name_of_its_choice(
-    name: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    files = {
-        f"signatures/{name}": b"evil",
-        f"timestamps/{name}": b"evil",
-        "signatures/raw-signatures.json": b"",
-    }
-    monkeypatch.setattr(GrpcTransport, "_call", lambda *_: wire.GetBundleResponse(sidecar_files=files))
-    published = GrpcTransport.__new__(GrpcTransport).get_published(None)
-    assert published.beside == (("signatures/raw-signatures.json", b""),)
 
 
 def test_a_key_file_still_opens_while_another_user_impersonates_the_ssh_agent(

@@ -43,8 +43,8 @@ def test_special_names_are_refused_in_a_request_and_again_before_they_are_used(n
 
 
 @pytest.mark.usefixtures("on_windows")
-def test_the_names_of_bundles_and_sidecar_files_are_usable() -> None:
-    check_usable_names(["con@1.0+a..quorumseal.json", "signatures/dist/widget 1.0.tgz.asc"])
+def test_the_names_of_bundles_and_artifacts_are_usable() -> None:
+    check_usable_names(["con@1.0+a..quorumseal.json", "dist/widget 1.0.tgz.asc"])
 
 
 @pytest.mark.usefixtures("on_windows")

@@ -15,9 +15,9 @@ import pytest
 from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.release_key import exporter as signature_exporter
 from coordinator.release_key import service
+from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.release_key.threshold_signer import ThresholdSigner
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
@@ -63,12 +63,8 @@ class SignatureExporterHarness:
 
     def work(self) -> dict[str, bytes]:
         """Run the exporter, and return the files that are then published for widget 1.0."""
-        ReleaseExporter(
-            self.host,
-            "signatures",
-            partial(signature_exporter.make_files, self.host, ThresholdSigner(self.host)),
-            edition=signature_exporter.edition_of,
-        ).work(threading.Event())
+        make = partial(signature_exporter.make_files, self.host, ThresholdSigner(self.host))
+        ReleaseExporter(self.host, make).work(threading.Event())
         return {path.name: path.read_bytes() for path in self.directory.glob("web/widget@1.0.signatures/*")}
 
     @property
@@ -78,7 +74,7 @@ class SignatureExporterHarness:
 
 @pytest.fixture
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SignatureExporterHarness]:
-    monkeypatch.setattr("coordinator.services.release_exporters.WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.release_key.export_queue.WAIT_SECONDS", 60)
     monkeypatch.setattr("coordinator.publishing.bundle_writer.MAX_SYNC_WAIT_SECONDS", 0)
     with GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org:
         site = SignatureExporterHarness(grpc_org, tmp_path)

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from quorumseal.artifacts.sidecars import SIDECAR_FILES
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, read_file, write_file
@@ -86,7 +85,6 @@ def test_the_published_files_include_the_raw_signatures_but_no_public_key(keeper
         *("SHA256SUMS", "SHA256SUMS.asc", "SHA256SUMS.sig", "SHA256SUMS.ssh.sig"),
         *("files.sigstore.json", "images.json", "raw-signatures.json", "vsa.intoto.jsonl"),
     }
-    assert "signatures/raw-signatures.json" in SIDECAR_FILES
 
 
 def test_a_break_glass_release_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:

@@ -1148,14 +1148,14 @@ type GetBundleResponse struct {
 	StatusFile []byte `protobuf:"bytes,3,opt,name=status_file,json=statusFile,proto3" json:"status_file,omitempty"`
 	// The locations where the coordinator has published these files.
 	PublishedLocations []string `protobuf:"bytes,4,rep,name=published_locations,json=publishedLocations,proto3" json:"published_locations,omitempty"`
-	// The signatures and timestamps for other verification tools, by path ("KIND/NAME"). They are returned
-	// only while the release is valid.
-	SidecarFiles map[string][]byte `protobuf:"bytes,5,rep,name=sidecar_files,json=sidecarFiles,proto3" json:"sidecar_files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The kinds of sidecar files that are not yet published for this release. Each value is the reason for the
+	// The contents of raw-signatures.json, which has the release key's signatures. The other signature files
+	// can be built from it. It is returned only while the release is valid.
+	RawSignatures []byte `protobuf:"bytes,5,opt,name=raw_signatures,json=rawSignatures,proto3" json:"raw_signatures,omitempty"`
+	// This is set only while the release waits for the release key's signatures. It is the reason for the
 	// delay, or is empty if the work is still in progress.
-	PendingSidecars map[string]string `protobuf:"bytes,6,rep,name=pending_sidecars,json=pendingSidecars,proto3" json:"pending_sidecars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	SigningDelay  *string `protobuf:"bytes,6,opt,name=signing_delay,json=signingDelay,proto3,oneof" json:"signing_delay,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBundleResponse) Reset() {
@@ -1216,18 +1216,18 @@ func (x *GetBundleResponse) GetPublishedLocations() []string {
 	return nil
 }
 
-func (x *GetBundleResponse) GetSidecarFiles() map[string][]byte {
+func (x *GetBundleResponse) GetRawSignatures() []byte {
 	if x != nil {
-		return x.SidecarFiles
+		return x.RawSignatures
 	}
 	return nil
 }
 
-func (x *GetBundleResponse) GetPendingSidecars() map[string]string {
-	if x != nil {
-		return x.PendingSidecars
+func (x *GetBundleResponse) GetSigningDelay() string {
+	if x != nil && x.SigningDelay != nil {
+		return *x.SigningDelay
 	}
-	return nil
+	return ""
 }
 
 // The input of ReadLog.
@@ -2646,7 +2646,7 @@ type ReleaseRecord_Verdict struct {
 
 func (x *ReleaseRecord_Verdict) Reset() {
 	*x = ReleaseRecord_Verdict{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2658,7 @@ func (x *ReleaseRecord_Verdict) String() string {
 func (*ReleaseRecord_Verdict) ProtoMessage() {}
 
 func (x *ReleaseRecord_Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2766,7 @@ type ReleaseRecord_Request struct {
 
 func (x *ReleaseRecord_Request) Reset() {
 	*x = ReleaseRecord_Request{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2778,7 +2778,7 @@ func (x *ReleaseRecord_Request) String() string {
 func (*ReleaseRecord_Request) ProtoMessage() {}
 
 func (x *ReleaseRecord_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +2951,7 @@ type ReleaseRecord_Role struct {
 
 func (x *ReleaseRecord_Role) Reset() {
 	*x = ReleaseRecord_Role{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2963,7 +2963,7 @@ func (x *ReleaseRecord_Role) String() string {
 func (*ReleaseRecord_Role) ProtoMessage() {}
 
 func (x *ReleaseRecord_Role) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3030,7 @@ type ReleaseRecord_Approval struct {
 
 func (x *ReleaseRecord_Approval) Reset() {
 	*x = ReleaseRecord_Approval{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +3042,7 @@ func (x *ReleaseRecord_Approval) String() string {
 func (*ReleaseRecord_Approval) ProtoMessage() {}
 
 func (x *ReleaseRecord_Approval) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3120,7 @@ type ReleaseRecord_KeyKind struct {
 
 func (x *ReleaseRecord_KeyKind) Reset() {
 	*x = ReleaseRecord_KeyKind{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3132,7 +3132,7 @@ func (x *ReleaseRecord_KeyKind) String() string {
 func (*ReleaseRecord_KeyKind) ProtoMessage() {}
 
 func (x *ReleaseRecord_KeyKind) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3179,7 @@ type ReleaseRecord_Finding struct {
 
 func (x *ReleaseRecord_Finding) Reset() {
 	*x = ReleaseRecord_Finding{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3191,7 @@ func (x *ReleaseRecord_Finding) String() string {
 func (*ReleaseRecord_Finding) ProtoMessage() {}
 
 func (x *ReleaseRecord_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3248,7 +3248,7 @@ type ReleaseRecord_SharedFinding struct {
 
 func (x *ReleaseRecord_SharedFinding) Reset() {
 	*x = ReleaseRecord_SharedFinding{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3260,7 +3260,7 @@ func (x *ReleaseRecord_SharedFinding) String() string {
 func (*ReleaseRecord_SharedFinding) ProtoMessage() {}
 
 func (x *ReleaseRecord_SharedFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3313,7 @@ type ReleaseRecord_Event struct {
 
 func (x *ReleaseRecord_Event) Reset() {
 	*x = ReleaseRecord_Event{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3325,7 @@ func (x *ReleaseRecord_Event) String() string {
 func (*ReleaseRecord_Event) ProtoMessage() {}
 
 func (x *ReleaseRecord_Event) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3405,7 @@ type ReleaseRecord_File struct {
 
 func (x *ReleaseRecord_File) Reset() {
 	*x = ReleaseRecord_File{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3417,7 @@ func (x *ReleaseRecord_File) String() string {
 func (*ReleaseRecord_File) ProtoMessage() {}
 
 func (x *ReleaseRecord_File) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3470,7 +3470,7 @@ type ReleaseRecord_NextStep struct {
 
 func (x *ReleaseRecord_NextStep) Reset() {
 	*x = ReleaseRecord_NextStep{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[57]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3482,7 @@ func (x *ReleaseRecord_NextStep) String() string {
 func (*ReleaseRecord_NextStep) ProtoMessage() {}
 
 func (x *ReleaseRecord_NextStep) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[57]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3541,7 +3541,7 @@ type ReleaseRecord_Delivery struct {
 
 func (x *ReleaseRecord_Delivery) Reset() {
 	*x = ReleaseRecord_Delivery{}
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[58]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3553,7 +3553,7 @@ func (x *ReleaseRecord_Delivery) String() string {
 func (*ReleaseRecord_Delivery) ProtoMessage() {}
 
 func (x *ReleaseRecord_Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[58]
+	mi := &file_quorumseal_api_v1_coordinator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,22 +3694,17 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\brequests\x18\x01 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\brequests\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"9\n" +
 	"\x10GetBundleRequest\x12%\n" +
-	"\x0erequest_digest\x18\x01 \x01(\tR\rrequestDigest\"\xe6\x03\n" +
+	"\x0erequest_digest\x18\x01 \x01(\tR\rrequestDigest\"\x81\x02\n" +
 	"\x11GetBundleResponse\x12\x1f\n" +
 	"\vbundle_name\x18\x01 \x01(\tR\n" +
 	"bundleName\x12\x16\n" +
 	"\x06bundle\x18\x02 \x01(\fR\x06bundle\x12\x1f\n" +
 	"\vstatus_file\x18\x03 \x01(\fR\n" +
 	"statusFile\x12/\n" +
-	"\x13published_locations\x18\x04 \x03(\tR\x12publishedLocations\x12[\n" +
-	"\rsidecar_files\x18\x05 \x03(\v26.quorumseal_api.v1.GetBundleResponse.SidecarFilesEntryR\fsidecarFiles\x12d\n" +
-	"\x10pending_sidecars\x18\x06 \x03(\v29.quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntryR\x0fpendingSidecars\x1a?\n" +
-	"\x11SidecarFilesEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1aB\n" +
-	"\x14PendingSidecarsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x7f\n" +
+	"\x13published_locations\x18\x04 \x03(\tR\x12publishedLocations\x12%\n" +
+	"\x0eraw_signatures\x18\x05 \x01(\fR\rrawSignatures\x12(\n" +
+	"\rsigning_delay\x18\x06 \x01(\tH\x00R\fsigningDelay\x88\x01\x01B\x10\n" +
+	"\x0e_signing_delay\"\x7f\n" +
 	"\x0eReadLogRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1f\n" +
 	"\vstart_index\x18\x02 \x01(\x04R\n" +
@@ -3932,7 +3927,7 @@ func file_quorumseal_api_v1_coordinator_proto_rawDescGZIP() []byte {
 	return file_quorumseal_api_v1_coordinator_proto_rawDescData
 }
 
-var file_quorumseal_api_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_quorumseal_api_v1_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_quorumseal_api_v1_coordinator_proto_goTypes = []any{
 	(*Envelope)(nil),                     // 0: quorumseal_api.v1.Envelope
 	(*SubmitStatementRequest)(nil),       // 1: quorumseal_api.v1.SubmitStatementRequest
@@ -3980,21 +3975,19 @@ var file_quorumseal_api_v1_coordinator_proto_goTypes = []any{
 	(*Envelope_Signature)(nil),           // 43: quorumseal_api.v1.Envelope.Signature
 	nil,                                  // 44: quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntry
 	nil,                                  // 45: quorumseal_api.v1.GetReleaseKeyStatusResponse.CertificateSignaturesEntry
-	nil,                                  // 46: quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
-	nil,                                  // 47: quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
-	(*ReleaseRecord_Verdict)(nil),        // 48: quorumseal_api.v1.ReleaseRecord.Verdict
-	(*ReleaseRecord_Request)(nil),        // 49: quorumseal_api.v1.ReleaseRecord.Request
-	(*ReleaseRecord_Role)(nil),           // 50: quorumseal_api.v1.ReleaseRecord.Role
-	(*ReleaseRecord_Approval)(nil),       // 51: quorumseal_api.v1.ReleaseRecord.Approval
-	(*ReleaseRecord_KeyKind)(nil),        // 52: quorumseal_api.v1.ReleaseRecord.KeyKind
-	(*ReleaseRecord_Finding)(nil),        // 53: quorumseal_api.v1.ReleaseRecord.Finding
-	(*ReleaseRecord_SharedFinding)(nil),  // 54: quorumseal_api.v1.ReleaseRecord.SharedFinding
-	(*ReleaseRecord_Event)(nil),          // 55: quorumseal_api.v1.ReleaseRecord.Event
-	(*ReleaseRecord_File)(nil),           // 56: quorumseal_api.v1.ReleaseRecord.File
-	(*ReleaseRecord_NextStep)(nil),       // 57: quorumseal_api.v1.ReleaseRecord.NextStep
-	(*ReleaseRecord_Delivery)(nil),       // 58: quorumseal_api.v1.ReleaseRecord.Delivery
-	(*durationpb.Duration)(nil),          // 59: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),        // 60: google.protobuf.Timestamp
+	(*ReleaseRecord_Verdict)(nil),        // 46: quorumseal_api.v1.ReleaseRecord.Verdict
+	(*ReleaseRecord_Request)(nil),        // 47: quorumseal_api.v1.ReleaseRecord.Request
+	(*ReleaseRecord_Role)(nil),           // 48: quorumseal_api.v1.ReleaseRecord.Role
+	(*ReleaseRecord_Approval)(nil),       // 49: quorumseal_api.v1.ReleaseRecord.Approval
+	(*ReleaseRecord_KeyKind)(nil),        // 50: quorumseal_api.v1.ReleaseRecord.KeyKind
+	(*ReleaseRecord_Finding)(nil),        // 51: quorumseal_api.v1.ReleaseRecord.Finding
+	(*ReleaseRecord_SharedFinding)(nil),  // 52: quorumseal_api.v1.ReleaseRecord.SharedFinding
+	(*ReleaseRecord_Event)(nil),          // 53: quorumseal_api.v1.ReleaseRecord.Event
+	(*ReleaseRecord_File)(nil),           // 54: quorumseal_api.v1.ReleaseRecord.File
+	(*ReleaseRecord_NextStep)(nil),       // 55: quorumseal_api.v1.ReleaseRecord.NextStep
+	(*ReleaseRecord_Delivery)(nil),       // 56: quorumseal_api.v1.ReleaseRecord.Delivery
+	(*durationpb.Duration)(nil),          // 57: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),        // 58: google.protobuf.Timestamp
 }
 var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
 	43, // 0: quorumseal_api.v1.Envelope.signatures:type_name -> quorumseal_api.v1.Envelope.Signature
@@ -4008,79 +4001,77 @@ var file_quorumseal_api_v1_coordinator_proto_depIdxs = []int32{
 	42, // 8: quorumseal_api.v1.GetReleaseResponse.release:type_name -> quorumseal_api.v1.ReleaseRecord
 	42, // 9: quorumseal_api.v1.ListReleasesResponse.releases:type_name -> quorumseal_api.v1.ReleaseRecord
 	0,  // 10: quorumseal_api.v1.ListOpenRequestsResponse.requests:type_name -> quorumseal_api.v1.Envelope
-	46, // 11: quorumseal_api.v1.GetBundleResponse.sidecar_files:type_name -> quorumseal_api.v1.GetBundleResponse.SidecarFilesEntry
-	47, // 12: quorumseal_api.v1.GetBundleResponse.pending_sidecars:type_name -> quorumseal_api.v1.GetBundleResponse.PendingSidecarsEntry
-	59, // 13: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
-	0,  // 14: quorumseal_api.v1.GetPolicyResponse.roots:type_name -> quorumseal_api.v1.Envelope
-	0,  // 15: quorumseal_api.v1.GetPolicyResponse.policy:type_name -> quorumseal_api.v1.Envelope
-	0,  // 16: quorumseal_api.v1.GetPendingChangesResponse.enrollments:type_name -> quorumseal_api.v1.Envelope
-	0,  // 17: quorumseal_api.v1.EnrollRequest.enrollment:type_name -> quorumseal_api.v1.Envelope
-	60, // 18: quorumseal_api.v1.ReleaseRecord.as_of:type_name -> google.protobuf.Timestamp
-	48, // 19: quorumseal_api.v1.ReleaseRecord.verdict:type_name -> quorumseal_api.v1.ReleaseRecord.Verdict
-	49, // 20: quorumseal_api.v1.ReleaseRecord.requests:type_name -> quorumseal_api.v1.ReleaseRecord.Request
-	54, // 21: quorumseal_api.v1.ReleaseRecord.findings:type_name -> quorumseal_api.v1.ReleaseRecord.SharedFinding
-	55, // 22: quorumseal_api.v1.ReleaseRecord.timeline:type_name -> quorumseal_api.v1.ReleaseRecord.Event
-	56, // 23: quorumseal_api.v1.ReleaseRecord.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	56, // 24: quorumseal_api.v1.ReleaseRecord.evidence:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	57, // 25: quorumseal_api.v1.ReleaseRecord.next_steps:type_name -> quorumseal_api.v1.ReleaseRecord.NextStep
-	58, // 26: quorumseal_api.v1.ReleaseRecord.deliveries:type_name -> quorumseal_api.v1.ReleaseRecord.Delivery
-	60, // 27: quorumseal_api.v1.ReleaseRecord.Verdict.until:type_name -> google.protobuf.Timestamp
-	56, // 28: quorumseal_api.v1.ReleaseRecord.Request.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
-	60, // 29: quorumseal_api.v1.ReleaseRecord.Request.deadline:type_name -> google.protobuf.Timestamp
-	60, // 30: quorumseal_api.v1.ReleaseRecord.Request.veto_deadline:type_name -> google.protobuf.Timestamp
-	50, // 31: quorumseal_api.v1.ReleaseRecord.Request.roles:type_name -> quorumseal_api.v1.ReleaseRecord.Role
-	60, // 32: quorumseal_api.v1.ReleaseRecord.Request.requested_at:type_name -> google.protobuf.Timestamp
-	60, // 33: quorumseal_api.v1.ReleaseRecord.Request.ended_at:type_name -> google.protobuf.Timestamp
-	51, // 34: quorumseal_api.v1.ReleaseRecord.Role.approvals:type_name -> quorumseal_api.v1.ReleaseRecord.Approval
-	60, // 35: quorumseal_api.v1.ReleaseRecord.Approval.at:type_name -> google.protobuf.Timestamp
-	52, // 36: quorumseal_api.v1.ReleaseRecord.Approval.key_kind:type_name -> quorumseal_api.v1.ReleaseRecord.KeyKind
-	53, // 37: quorumseal_api.v1.ReleaseRecord.SharedFinding.finding:type_name -> quorumseal_api.v1.ReleaseRecord.Finding
-	60, // 38: quorumseal_api.v1.ReleaseRecord.Event.at:type_name -> google.protobuf.Timestamp
-	60, // 39: quorumseal_api.v1.ReleaseRecord.Event.new_deadline:type_name -> google.protobuf.Timestamp
-	60, // 40: quorumseal_api.v1.ReleaseRecord.Delivery.at:type_name -> google.protobuf.Timestamp
-	1,  // 41: quorumseal_api.v1.CoordinatorService.SubmitStatement:input_type -> quorumseal_api.v1.SubmitStatementRequest
-	3,  // 42: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:input_type -> quorumseal_api.v1.RequestReleaseForJobRequest
-	12, // 43: quorumseal_api.v1.CoordinatorService.GetRelease:input_type -> quorumseal_api.v1.GetReleaseRequest
-	14, // 44: quorumseal_api.v1.CoordinatorService.ListReleases:input_type -> quorumseal_api.v1.ListReleasesRequest
-	16, // 45: quorumseal_api.v1.CoordinatorService.ListOpenRequests:input_type -> quorumseal_api.v1.ListOpenRequestsRequest
-	18, // 46: quorumseal_api.v1.CoordinatorService.GetBundle:input_type -> quorumseal_api.v1.GetBundleRequest
-	20, // 47: quorumseal_api.v1.CoordinatorService.ReadLog:input_type -> quorumseal_api.v1.ReadLogRequest
-	22, // 48: quorumseal_api.v1.CoordinatorService.SubmitCosignature:input_type -> quorumseal_api.v1.SubmitCosignatureRequest
-	24, // 49: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:input_type -> quorumseal_api.v1.BatchGetAttachmentsRequest
-	26, // 50: quorumseal_api.v1.CoordinatorService.PutArtifact:input_type -> quorumseal_api.v1.PutArtifactRequest
-	28, // 51: quorumseal_api.v1.CoordinatorService.GetArtifact:input_type -> quorumseal_api.v1.GetArtifactRequest
-	30, // 52: quorumseal_api.v1.CoordinatorService.GetPolicy:input_type -> quorumseal_api.v1.GetPolicyRequest
-	32, // 53: quorumseal_api.v1.CoordinatorService.SubmitProposal:input_type -> quorumseal_api.v1.SubmitProposalRequest
-	34, // 54: quorumseal_api.v1.CoordinatorService.GetPendingChanges:input_type -> quorumseal_api.v1.GetPendingChangesRequest
-	36, // 55: quorumseal_api.v1.CoordinatorService.CreateInvitation:input_type -> quorumseal_api.v1.CreateInvitationRequest
-	38, // 56: quorumseal_api.v1.CoordinatorService.GetInvitation:input_type -> quorumseal_api.v1.GetInvitationRequest
-	40, // 57: quorumseal_api.v1.CoordinatorService.Enroll:input_type -> quorumseal_api.v1.EnrollRequest
-	7,  // 58: quorumseal_api.v1.CoordinatorService.PollSigningTask:input_type -> quorumseal_api.v1.PollSigningTaskRequest
-	10, // 59: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:input_type -> quorumseal_api.v1.GetReleaseKeyStatusRequest
-	2,  // 60: quorumseal_api.v1.CoordinatorService.SubmitStatement:output_type -> quorumseal_api.v1.SubmitStatementResponse
-	4,  // 61: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:output_type -> quorumseal_api.v1.RequestReleaseForJobResponse
-	13, // 62: quorumseal_api.v1.CoordinatorService.GetRelease:output_type -> quorumseal_api.v1.GetReleaseResponse
-	15, // 63: quorumseal_api.v1.CoordinatorService.ListReleases:output_type -> quorumseal_api.v1.ListReleasesResponse
-	17, // 64: quorumseal_api.v1.CoordinatorService.ListOpenRequests:output_type -> quorumseal_api.v1.ListOpenRequestsResponse
-	19, // 65: quorumseal_api.v1.CoordinatorService.GetBundle:output_type -> quorumseal_api.v1.GetBundleResponse
-	21, // 66: quorumseal_api.v1.CoordinatorService.ReadLog:output_type -> quorumseal_api.v1.ReadLogResponse
-	23, // 67: quorumseal_api.v1.CoordinatorService.SubmitCosignature:output_type -> quorumseal_api.v1.SubmitCosignatureResponse
-	25, // 68: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:output_type -> quorumseal_api.v1.BatchGetAttachmentsResponse
-	27, // 69: quorumseal_api.v1.CoordinatorService.PutArtifact:output_type -> quorumseal_api.v1.PutArtifactResponse
-	29, // 70: quorumseal_api.v1.CoordinatorService.GetArtifact:output_type -> quorumseal_api.v1.GetArtifactResponse
-	31, // 71: quorumseal_api.v1.CoordinatorService.GetPolicy:output_type -> quorumseal_api.v1.GetPolicyResponse
-	33, // 72: quorumseal_api.v1.CoordinatorService.SubmitProposal:output_type -> quorumseal_api.v1.SubmitProposalResponse
-	35, // 73: quorumseal_api.v1.CoordinatorService.GetPendingChanges:output_type -> quorumseal_api.v1.GetPendingChangesResponse
-	37, // 74: quorumseal_api.v1.CoordinatorService.CreateInvitation:output_type -> quorumseal_api.v1.CreateInvitationResponse
-	39, // 75: quorumseal_api.v1.CoordinatorService.GetInvitation:output_type -> quorumseal_api.v1.GetInvitationResponse
-	41, // 76: quorumseal_api.v1.CoordinatorService.Enroll:output_type -> quorumseal_api.v1.EnrollResponse
-	8,  // 77: quorumseal_api.v1.CoordinatorService.PollSigningTask:output_type -> quorumseal_api.v1.PollSigningTaskResponse
-	11, // 78: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:output_type -> quorumseal_api.v1.GetReleaseKeyStatusResponse
-	60, // [60:79] is the sub-list for method output_type
-	41, // [41:60] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	57, // 11: quorumseal_api.v1.ReadLogRequest.max_wait:type_name -> google.protobuf.Duration
+	0,  // 12: quorumseal_api.v1.GetPolicyResponse.roots:type_name -> quorumseal_api.v1.Envelope
+	0,  // 13: quorumseal_api.v1.GetPolicyResponse.policy:type_name -> quorumseal_api.v1.Envelope
+	0,  // 14: quorumseal_api.v1.GetPendingChangesResponse.enrollments:type_name -> quorumseal_api.v1.Envelope
+	0,  // 15: quorumseal_api.v1.EnrollRequest.enrollment:type_name -> quorumseal_api.v1.Envelope
+	58, // 16: quorumseal_api.v1.ReleaseRecord.as_of:type_name -> google.protobuf.Timestamp
+	46, // 17: quorumseal_api.v1.ReleaseRecord.verdict:type_name -> quorumseal_api.v1.ReleaseRecord.Verdict
+	47, // 18: quorumseal_api.v1.ReleaseRecord.requests:type_name -> quorumseal_api.v1.ReleaseRecord.Request
+	52, // 19: quorumseal_api.v1.ReleaseRecord.findings:type_name -> quorumseal_api.v1.ReleaseRecord.SharedFinding
+	53, // 20: quorumseal_api.v1.ReleaseRecord.timeline:type_name -> quorumseal_api.v1.ReleaseRecord.Event
+	54, // 21: quorumseal_api.v1.ReleaseRecord.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	54, // 22: quorumseal_api.v1.ReleaseRecord.evidence:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	55, // 23: quorumseal_api.v1.ReleaseRecord.next_steps:type_name -> quorumseal_api.v1.ReleaseRecord.NextStep
+	56, // 24: quorumseal_api.v1.ReleaseRecord.deliveries:type_name -> quorumseal_api.v1.ReleaseRecord.Delivery
+	58, // 25: quorumseal_api.v1.ReleaseRecord.Verdict.until:type_name -> google.protobuf.Timestamp
+	54, // 26: quorumseal_api.v1.ReleaseRecord.Request.files:type_name -> quorumseal_api.v1.ReleaseRecord.File
+	58, // 27: quorumseal_api.v1.ReleaseRecord.Request.deadline:type_name -> google.protobuf.Timestamp
+	58, // 28: quorumseal_api.v1.ReleaseRecord.Request.veto_deadline:type_name -> google.protobuf.Timestamp
+	48, // 29: quorumseal_api.v1.ReleaseRecord.Request.roles:type_name -> quorumseal_api.v1.ReleaseRecord.Role
+	58, // 30: quorumseal_api.v1.ReleaseRecord.Request.requested_at:type_name -> google.protobuf.Timestamp
+	58, // 31: quorumseal_api.v1.ReleaseRecord.Request.ended_at:type_name -> google.protobuf.Timestamp
+	49, // 32: quorumseal_api.v1.ReleaseRecord.Role.approvals:type_name -> quorumseal_api.v1.ReleaseRecord.Approval
+	58, // 33: quorumseal_api.v1.ReleaseRecord.Approval.at:type_name -> google.protobuf.Timestamp
+	50, // 34: quorumseal_api.v1.ReleaseRecord.Approval.key_kind:type_name -> quorumseal_api.v1.ReleaseRecord.KeyKind
+	51, // 35: quorumseal_api.v1.ReleaseRecord.SharedFinding.finding:type_name -> quorumseal_api.v1.ReleaseRecord.Finding
+	58, // 36: quorumseal_api.v1.ReleaseRecord.Event.at:type_name -> google.protobuf.Timestamp
+	58, // 37: quorumseal_api.v1.ReleaseRecord.Event.new_deadline:type_name -> google.protobuf.Timestamp
+	58, // 38: quorumseal_api.v1.ReleaseRecord.Delivery.at:type_name -> google.protobuf.Timestamp
+	1,  // 39: quorumseal_api.v1.CoordinatorService.SubmitStatement:input_type -> quorumseal_api.v1.SubmitStatementRequest
+	3,  // 40: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:input_type -> quorumseal_api.v1.RequestReleaseForJobRequest
+	12, // 41: quorumseal_api.v1.CoordinatorService.GetRelease:input_type -> quorumseal_api.v1.GetReleaseRequest
+	14, // 42: quorumseal_api.v1.CoordinatorService.ListReleases:input_type -> quorumseal_api.v1.ListReleasesRequest
+	16, // 43: quorumseal_api.v1.CoordinatorService.ListOpenRequests:input_type -> quorumseal_api.v1.ListOpenRequestsRequest
+	18, // 44: quorumseal_api.v1.CoordinatorService.GetBundle:input_type -> quorumseal_api.v1.GetBundleRequest
+	20, // 45: quorumseal_api.v1.CoordinatorService.ReadLog:input_type -> quorumseal_api.v1.ReadLogRequest
+	22, // 46: quorumseal_api.v1.CoordinatorService.SubmitCosignature:input_type -> quorumseal_api.v1.SubmitCosignatureRequest
+	24, // 47: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:input_type -> quorumseal_api.v1.BatchGetAttachmentsRequest
+	26, // 48: quorumseal_api.v1.CoordinatorService.PutArtifact:input_type -> quorumseal_api.v1.PutArtifactRequest
+	28, // 49: quorumseal_api.v1.CoordinatorService.GetArtifact:input_type -> quorumseal_api.v1.GetArtifactRequest
+	30, // 50: quorumseal_api.v1.CoordinatorService.GetPolicy:input_type -> quorumseal_api.v1.GetPolicyRequest
+	32, // 51: quorumseal_api.v1.CoordinatorService.SubmitProposal:input_type -> quorumseal_api.v1.SubmitProposalRequest
+	34, // 52: quorumseal_api.v1.CoordinatorService.GetPendingChanges:input_type -> quorumseal_api.v1.GetPendingChangesRequest
+	36, // 53: quorumseal_api.v1.CoordinatorService.CreateInvitation:input_type -> quorumseal_api.v1.CreateInvitationRequest
+	38, // 54: quorumseal_api.v1.CoordinatorService.GetInvitation:input_type -> quorumseal_api.v1.GetInvitationRequest
+	40, // 55: quorumseal_api.v1.CoordinatorService.Enroll:input_type -> quorumseal_api.v1.EnrollRequest
+	7,  // 56: quorumseal_api.v1.CoordinatorService.PollSigningTask:input_type -> quorumseal_api.v1.PollSigningTaskRequest
+	10, // 57: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:input_type -> quorumseal_api.v1.GetReleaseKeyStatusRequest
+	2,  // 58: quorumseal_api.v1.CoordinatorService.SubmitStatement:output_type -> quorumseal_api.v1.SubmitStatementResponse
+	4,  // 59: quorumseal_api.v1.CoordinatorService.RequestReleaseForJob:output_type -> quorumseal_api.v1.RequestReleaseForJobResponse
+	13, // 60: quorumseal_api.v1.CoordinatorService.GetRelease:output_type -> quorumseal_api.v1.GetReleaseResponse
+	15, // 61: quorumseal_api.v1.CoordinatorService.ListReleases:output_type -> quorumseal_api.v1.ListReleasesResponse
+	17, // 62: quorumseal_api.v1.CoordinatorService.ListOpenRequests:output_type -> quorumseal_api.v1.ListOpenRequestsResponse
+	19, // 63: quorumseal_api.v1.CoordinatorService.GetBundle:output_type -> quorumseal_api.v1.GetBundleResponse
+	21, // 64: quorumseal_api.v1.CoordinatorService.ReadLog:output_type -> quorumseal_api.v1.ReadLogResponse
+	23, // 65: quorumseal_api.v1.CoordinatorService.SubmitCosignature:output_type -> quorumseal_api.v1.SubmitCosignatureResponse
+	25, // 66: quorumseal_api.v1.CoordinatorService.BatchGetAttachments:output_type -> quorumseal_api.v1.BatchGetAttachmentsResponse
+	27, // 67: quorumseal_api.v1.CoordinatorService.PutArtifact:output_type -> quorumseal_api.v1.PutArtifactResponse
+	29, // 68: quorumseal_api.v1.CoordinatorService.GetArtifact:output_type -> quorumseal_api.v1.GetArtifactResponse
+	31, // 69: quorumseal_api.v1.CoordinatorService.GetPolicy:output_type -> quorumseal_api.v1.GetPolicyResponse
+	33, // 70: quorumseal_api.v1.CoordinatorService.SubmitProposal:output_type -> quorumseal_api.v1.SubmitProposalResponse
+	35, // 71: quorumseal_api.v1.CoordinatorService.GetPendingChanges:output_type -> quorumseal_api.v1.GetPendingChangesResponse
+	37, // 72: quorumseal_api.v1.CoordinatorService.CreateInvitation:output_type -> quorumseal_api.v1.CreateInvitationResponse
+	39, // 73: quorumseal_api.v1.CoordinatorService.GetInvitation:output_type -> quorumseal_api.v1.GetInvitationResponse
+	41, // 74: quorumseal_api.v1.CoordinatorService.Enroll:output_type -> quorumseal_api.v1.EnrollResponse
+	8,  // 75: quorumseal_api.v1.CoordinatorService.PollSigningTask:output_type -> quorumseal_api.v1.PollSigningTaskResponse
+	11, // 76: quorumseal_api.v1.CoordinatorService.GetReleaseKeyStatus:output_type -> quorumseal_api.v1.GetReleaseKeyStatusResponse
+	58, // [58:77] is the sub-list for method output_type
+	39, // [39:58] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_quorumseal_api_v1_coordinator_proto_init() }
@@ -4088,20 +4079,21 @@ func file_quorumseal_api_v1_coordinator_proto_init() {
 	if File_quorumseal_api_v1_coordinator_proto != nil {
 		return
 	}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[48].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[19].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[46].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[47].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[49].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[51].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[53].OneofWrappers = []any{}
+	file_quorumseal_api_v1_coordinator_proto_msgTypes[54].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[55].OneofWrappers = []any{}
 	file_quorumseal_api_v1_coordinator_proto_msgTypes[56].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[57].OneofWrappers = []any{}
-	file_quorumseal_api_v1_coordinator_proto_msgTypes[58].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorumseal_api_v1_coordinator_proto_rawDesc), len(file_quorumseal_api_v1_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

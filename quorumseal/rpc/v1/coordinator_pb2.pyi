@@ -664,73 +664,29 @@ class GetBundleResponse(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
-    @_typing.final
-    class SidecarFilesEntry(_message.Message):
-        DESCRIPTOR: _descriptor.Descriptor
-
-        KEY_FIELD_NUMBER: _builtins.int
-        VALUE_FIELD_NUMBER: _builtins.int
-        key: _builtins.str
-        value: _builtins.bytes
-        def __init__(
-            self,
-            *,
-            key: _builtins.str = ...,
-            value: _builtins.bytes = ...,
-        ) -> None: ...
-        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
-        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
-        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-        def WhichOneof(self, oneof_group: _Never) -> None: ...
-
-    @_typing.final
-    class PendingSidecarsEntry(_message.Message):
-        DESCRIPTOR: _descriptor.Descriptor
-
-        KEY_FIELD_NUMBER: _builtins.int
-        VALUE_FIELD_NUMBER: _builtins.int
-        key: _builtins.str
-        value: _builtins.str
-        def __init__(
-            self,
-            *,
-            key: _builtins.str = ...,
-            value: _builtins.str = ...,
-        ) -> None: ...
-        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
-        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
-        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-        def WhichOneof(self, oneof_group: _Never) -> None: ...
-
     BUNDLE_NAME_FIELD_NUMBER: _builtins.int
     BUNDLE_FIELD_NUMBER: _builtins.int
     STATUS_FILE_FIELD_NUMBER: _builtins.int
     PUBLISHED_LOCATIONS_FIELD_NUMBER: _builtins.int
-    SIDECAR_FILES_FIELD_NUMBER: _builtins.int
-    PENDING_SIDECARS_FIELD_NUMBER: _builtins.int
+    RAW_SIGNATURES_FIELD_NUMBER: _builtins.int
+    SIGNING_DELAY_FIELD_NUMBER: _builtins.int
     bundle_name: _builtins.str
     """The file name under which to save the bundle."""
     bundle: _builtins.bytes
     """The contents of the bundle."""
     status_file: _builtins.bytes
     """The contents of the status file, which lists the approved and revoked releases."""
+    raw_signatures: _builtins.bytes
+    """The contents of raw-signatures.json, which has the release key's signatures. The other signature files
+    can be built from it. It is returned only while the release is valid.
+    """
+    signing_delay: _builtins.str
+    """This is set only while the release waits for the release key's signatures. It is the reason for the
+    delay, or is empty if the work is still in progress.
+    """
     @_builtins.property
     def published_locations(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """The locations where the coordinator has published these files."""
-
-    @_builtins.property
-    def sidecar_files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]:
-        """The signatures and timestamps for other verification tools, by path ("KIND/NAME"). They are returned
-        only while the release is valid.
-        """
-
-    @_builtins.property
-    def pending_sidecars(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
-        """The kinds of sidecar files that are not yet published for this release. Each value is the reason for the
-        delay, or is empty if the work is still in progress.
-        """
 
     def __init__(
         self,
@@ -739,14 +695,16 @@ class GetBundleResponse(_message.Message):
         bundle: _builtins.bytes = ...,
         status_file: _builtins.bytes = ...,
         published_locations: _abc.Iterable[_builtins.str] | None = ...,
-        sidecar_files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
-        pending_sidecars: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        raw_signatures: _builtins.bytes = ...,
+        signing_delay: _builtins.str | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_signing_delay", b"_signing_delay", "signing_delay", b"signing_delay"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bundle", b"bundle", "bundle_name", b"bundle_name", "pending_sidecars", b"pending_sidecars", "published_locations", b"published_locations", "sidecar_files", b"sidecar_files", "status_file", b"status_file"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_signing_delay", b"_signing_delay", "bundle", b"bundle", "bundle_name", b"bundle_name", "published_locations", b"published_locations", "raw_signatures", b"raw_signatures", "signing_delay", b"signing_delay", "status_file", b"status_file"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__signing_delay: _TypeAlias = _typing.Literal["signing_delay"]  # noqa: Y015
+    _WhichOneofArgType__signing_delay: _TypeAlias = _typing.Literal["_signing_delay", b"_signing_delay"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__signing_delay) -> _WhichOneofReturnType__signing_delay | None: ...
 
 Global___GetBundleResponse: _TypeAlias = GetBundleResponse  # noqa: Y015
 

@@ -235,8 +235,8 @@ def test_the_service_lists_a_limited_number_of_failing_releases_but_finds_any_re
         context.put_value(CERTIFICATES, key_id, signature)
     old, *failing = (f"widget@{number}" for number in range(MAX_WAITING_SIGNATURES + 2))
     for release in (old, *failing):
-        record = ExportRecord(request=FIRST_HEAD, edition="", awaited=(STOPPED,))
-        store_export(context.put_value, DIRECTORY, release, record)
+        record = ExportRecord(request=FIRST_HEAD, key="", awaited=(STOPPED,))
+        store_export(context.put_value, release, record)
     for release in failing:
         with reporting(context, DIRECTORY, release):
             raise HoldersAwaitedError([STOPPED])

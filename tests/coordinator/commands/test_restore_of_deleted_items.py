@@ -16,8 +16,8 @@ from coordinator.membership.operator_changes import invite
 from coordinator.membership.store import load_membership
 from coordinator.process.clock import LogClock
 from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import ReleaseExporter
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.kernel.documents import write_payload
@@ -108,7 +108,7 @@ def serving(published: Path) -> Iterator[None]:
         with closing(BundleWriter(writer, [published])) as bundles:
             bundles.start()
             context = ServiceContext(writer, bundles, DIRECTORY / "coordinator.toml")
-            exporter = ReleaseExporter(context, "signatures", lambda _: {"raw-signatures.json": b"signed"})
+            exporter = ReleaseExporter(context, lambda _: {"raw-signatures.json": b"signed"})
             for _ in range(3):
                 exporter.work(threading.Event())
             assert bundles.get_published(None).places

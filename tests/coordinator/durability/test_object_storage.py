@@ -22,7 +22,6 @@ from coordinator.publishing.bundle_writer import BundleWriter
 from coordinator.publishing.publish_bucket import PublishBucket
 from coordinator.server.coordinator import running
 from coordinator.storage.bucket import Bucket, BucketSettings
-from quorumseal.artifacts.sidecars import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, download_artifact, upload_artifact
@@ -252,10 +251,10 @@ def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_wi
     with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as bundle_writer:
         bundle_writer.start()
         eventually(lambda: bundle_writer.has_published(released.digest))
-        bundle_writer.put_beside("signatures", "widget@1.0", {"SUMS.sig": b"signature"})
+        bundle_writer.publish_signatures("widget@1.0", {"SUMS.sig": b"signature"})
         assert bucket.list(name)
         with ThreadPoolExecutor() as service, s3.frozen():
-            withdrawal = service.submit(bundle_writer.put_beside, "signatures", "widget@1.0", {})
+            withdrawal = service.submit(bundle_writer.publish_signatures, "widget@1.0", {})
             eventually(lambda: not (tmp_path / "web" / name).exists())
             emergency = request_files(org, b"new", version="2.0", action="break-glass")
             cancel(org, emergency)
@@ -271,7 +270,7 @@ def test_a_withdrawal_fails_without_waiting_for_a_bucket_that_is_known_to_be_unr
 ) -> None:
     org.witness()
     (tmp_path / "web/widget@1.0.signatures").mkdir(parents=True)
-    monkeypatch.setattr(PublishBucket, "replace_sidecars", contacted := Mock())
+    monkeypatch.setattr(PublishBucket, "replace_signature_files", contacted := Mock())
     with (
         faulty_storage(500, b"") as faulty,
         closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as bundle_writer,
@@ -279,7 +278,7 @@ def test_a_withdrawal_fails_without_waiting_for_a_bucket_that_is_known_to_be_unr
         bundle_writer.start()
         eventually(bundle_writer.obstacles)
         with pytest.raises(UserFacingError, match="unreachable"):
-            bundle_writer.put_beside("signatures", "widget@1.0", {})
+            bundle_writer.publish_signatures("widget@1.0", {})
     assert not (tmp_path / "web/widget@1.0.signatures").exists()
     contacted.assert_not_called()
 
@@ -337,17 +336,17 @@ def test_a_missing_library_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> N
         Bucket(BucketSettings(location="public"))
 
 
-def test_a_replaced_bundle_is_kept_and_withdrawn_sidecars_are_deleted(public: BucketSettings) -> None:
-    bucket, kind, release = PublishBucket(public), next(iter(SIDECAR_DIRECTORIES)), "widget@1.0+a~b"
+def test_a_replaced_bundle_is_kept_and_withdrawn_signatures_are_deleted(public: BucketSettings) -> None:
+    bucket, release = PublishBucket(public), "widget@1.0+a~b"
     for data in (b"old", b"new"):
         bucket.add("bundle", data)
     assert bucket.has("bundle", b"new")
     assert bucket.has(f"replaced-{sha256(b'old').hexdigest()[:16]}", b"old")
-    bucket.replace_sidecars(release, {f"{kind}/a": b"1", f"{kind}/deep/b": b"2"})
-    bucket.replace_sidecars(release, {f"{kind}/a": b"33"})
-    assert Bucket(public).list(f"{release}.{kind}") == {f"{release}.{kind}/a": 2}
-    bucket.replace_sidecars(release, {})
-    assert Bucket(public).list(f"{release}.{kind}") == {}
+    bucket.replace_signature_files(release, {"a": b"1", "deep/b": b"2"})
+    bucket.replace_signature_files(release, {"a": b"33"})
+    assert Bucket(public).list(f"{release}.signatures") == {f"{release}.signatures/a": 2}
+    bucket.replace_signature_files(release, {})
+    assert Bucket(public).list(f"{release}.signatures") == {}
 
 
 @pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)

@@ -12,9 +12,9 @@ from coordinator.notifications.dispatcher import ChannelCursor
 from coordinator.publishing import release_scans
 from coordinator.publishing.export_progress import CURSOR_KEY, ExportCursor
 from coordinator.publishing.release_scans import read_page, scans_since
-from coordinator.services import release_exporters
+from coordinator.release_key import export_queue
+from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file
@@ -102,14 +102,14 @@ class ExportingHost(FakeContext):
     def __init__(self, org: InMemoryOrg) -> None:
         super().__init__(org)
         self.exported, self.can_sign = set[str](), True
-        self.exporter = ReleaseExporter(cast(ServiceContext, self), "signatures", self._make)
+        self.exporter = ReleaseExporter(cast(ServiceContext, self), self._make)
 
     def _make(self, _: CeremonyState) -> dict[str, bytes]:
         if not self.can_sign:
             raise UserFacingError("key.token", "The token is unplugged", "Plug it in.")
         return {"SUMS.sig": b""}
 
-    def put_beside(self, _: str, release: str, files: Mapping[str, bytes]) -> None:
+    def publish_signatures(self, release: str, files: Mapping[str, bytes]) -> None:
         (self.exported.add if files else self.exported.discard)(release.removeprefix("widget@"))
 
     def work(self, passes: int = 1) -> str:
@@ -124,10 +124,10 @@ class ExportingHost(FakeContext):
 
 @pytest.fixture
 def small_pages(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (release_scans, release_exporters, dispatcher):
+    for module in (release_scans, export_queue, dispatcher):
         monkeypatch.setattr(module, "MAX_PAGE_RELEASES", PAGE)
         monkeypatch.setattr(module, "MAX_BACKLOG_ITEMS", BACKLOG)
-    for module in (release_exporters, dispatcher):
+    for module in (export_queue, dispatcher):
         monkeypatch.setattr(module, "WAIT_SECONDS", 60)
 
 
@@ -157,7 +157,7 @@ def test_a_signing_outage_neither_stops_withdrawals_nor_loses_releases() -> None
     start_new_log(org, outcomes_of(org.state, org.store)[1:])
     assert host.work(passes=4) == ""
     host.can_sign = True
-    host.exporter = ReleaseExporter(cast(ServiceContext, host), "signatures", host._make)
+    host.exporter = ReleaseExporter(cast(ServiceContext, host), host._make)
     assert host.work(passes=15) == "12345678"
 
 

@@ -9,14 +9,13 @@ from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory, mkdtemp
+from tempfile import mkdtemp
 from types import SimpleNamespace
 from typing import Any, Final
 from unittest.mock import patch
 
 from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
-from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import write_payload
 from quorumseal.messages.holders import HoldersAwaitedError
@@ -133,15 +132,11 @@ def _read_log(agent: Agent) -> None:
 
 def _fetch(agent: Agent) -> None:
     with patch.multiple(
-        "signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_SIDECAR_SECONDS=-1
+        "signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_SIGNING_SECONDS=-1
     ):
         published, status = fetch_published(agent, _ORG.ceremony_state_of(_RELEASED))
     check_honest(status.heads[-1] == _ORG.state.witness_state.head, status)
-    check_shown(*(sidecar.service for sidecar in published.pending_sidecars))
-    with TemporaryDirectory() as directory:
-        written = write_sidecars(directory, "widget-1.0", published.beside)
-        inside = [file for directory in written for file in Path(directory).rglob("*") if file.is_file()]
-    check_honest(len(inside) == len(published.beside), published.beside)
+    check_honest(not published.signature_files, published)  # The organization has no release key.
 
 
 def _review_pending(agent: Agent) -> None:
@@ -258,7 +253,7 @@ def answers() -> Iterator[bytes]:
     )
     published = (
         b'{"bundle_name":"a","bundle":"<bundle>","status_file":"<status>","published_locations":["a"],'
-        b'"sidecar_files":{"timestamps/commit.tsr":"YQ==","signatures/b/c":""},"pending_sidecars":{"images":"a"}}'
+        b'"raw_signatures":"YQ==","signing_delay":"a"}'
     )
     deferring = b'{"attachments":["YQ=="],"deferred_digests":["%b"]}' % digest_of(b"b").encode()
     key_status = (

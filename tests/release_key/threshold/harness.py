@@ -22,9 +22,9 @@ import pytest
 
 from coordinator.api.service_calls import ReleaseKeyCalls
 from coordinator.release_key import service
+from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.release_key.policy_updates import PolicySender
 from coordinator.services.context import ServiceContext
-from coordinator.services.release_exporters import ReleaseExporter
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
@@ -281,7 +281,7 @@ class CoordinatorHarness:
         for module in (
             "release_key.holder_mailboxes",
             "release_key.threshold_signer",
-            "services.release_exporters",
+            "release_key.export_queue",
         ):
             patch.setattr(f"coordinator.{module}.time", SimpleNamespace(monotonic=lambda: self.seconds))
         # A holder answers while its task is being delivered, so a missing reply will never arrive.
@@ -368,7 +368,7 @@ class CoordinatorHarness:
     def put_value(self, service_name: str, name: str, data: bytes | None) -> None:
         self.values[service_name, name] = data
 
-    def put_beside(self, _service: str, release: str, files: Mapping[str, bytes]) -> None:
+    def publish_signatures(self, release: str, files: Mapping[str, bytes]) -> None:
         self.files[release] = files
 
     def failing(self, service_name: str) -> list[str]:

@@ -478,10 +478,12 @@ def test_a_command_never_receives_signature_files_that_the_coordinator_forged(
 ) -> None:
     site.org.change(release_keys=listing())
     site.configure('echo deliver $(cat "${QUORUMSEAL_BUNDLE%.quorumseal.json}".signatures/*) >>"$0"')
-    honest, forged = site.link.get_published, (("signatures/SHA256SUMS", b"malware"),)
-    monkeypatch.setattr(site.link, "get_published", lambda request: replace(honest(request), beside=forged))
+    honest = site.link.get_published
+    monkeypatch.setattr(
+        site.link, "get_published", lambda request: replace(honest(request), raw_signatures=b"forged")
+    )
     site.release()
-    assert site.work() == ["deliver"]
+    assert site.work() == []
 
 
 def test_an_image_waits_for_the_key_share_holders_without_using_up_attempts(site: PublisherHarness) -> None:

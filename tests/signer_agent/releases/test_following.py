@@ -144,18 +144,6 @@ def test_fetch_writes_nothing_if_the_response_contradicts_the_replica(
     assert [path.name for path in people.directory.iterdir()] == [ARTIFACT]
 
 
-@pytest.mark.parametrize("names", [["C:/evil"], ["a:stream"], ["NUL"], ["a."], ["a", "A"]])
-def test_fetch_on_windows_writes_nothing_if_a_sidecar_name_is_special(
-    people: CliOrg, monkeypatch: pytest.MonkeyPatch, names: list[str]
-) -> None:
-    people.org.release()
-    sidecars = tuple((f"timestamps/{name}", b"evil") for name in names)
-    people.link.change_published = lambda honest: replace(honest, beside=sidecars)
-    monkeypatch.setattr("quorumseal.system.files.sys", SimpleNamespace(platform="win32"))
-    assert people.run("rita", "fetch widget@1.0", exit_code=3).code == "file.name"
-    assert [path.name for path in people.directory.iterdir()] == [ARTIFACT]
-
-
 def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -29,8 +29,7 @@ def signed_by(label: str, people: CliOrg, request: Request) -> dict[str, bytes]:
 
 
 def serve(people: CliOrg, files: Mapping[str, bytes]) -> None:
-    sidecars = tuple((f"signatures/{name}", data) for name, data in files.items())
-    people.link.change_published = lambda honest: replace(honest, beside=sidecars)
+    people.link.change_published = lambda honest: replace(honest, raw_signatures=files["raw-signatures.json"])
 
 
 def read_files(people: CliOrg, directory: str = "widget@1.0.signatures") -> dict[str, bytes]:
@@ -53,14 +52,10 @@ def test_fetch_refuses_the_signatures_of_another_key_or_another_release(
 
 
 @with_signing_host
-def test_fetch_saves_neither_a_public_key_nor_checksums_that_the_coordinator_added(people: CliOrg) -> None:
+def test_fetch_rebuilds_the_signature_files_from_the_raw_signatures(people: CliOrg) -> None:
     honest = signed_by("release", people, people.org.release())
-    serve(
-        people,
-        {**honest, **dict.fromkeys([*public_files("acme", secret("mallory")), "SHA256SUMS"], b"forged")},
-    )
+    serve(people, honest)
     people.run("rita", "fetch widget@1.0")
-    assert b"forged" not in [path.read_bytes() for path in people.directory.rglob("*") if path.is_file()]
     del honest["raw-signatures.json"]
     assert read_files(people) == honest
 

@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel remind revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy check' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --add-product --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --download --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --position --product --publish-to --publisher --reason --request --require --require-timestamp --restore --retire-before --revoke-key --role --sample --script --share --shipped --signer --since --size --source --status --successor --ticket --timeout --to --token-file --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --add-product --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --download --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --position --product --publish-to --publisher --reason --request --require --restore --retire-before --revoke-key --role --sample --script --share --shipped --signer --since --size --source --status --successor --ticket --timeout --to --token-file --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -74,7 +74,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using verify' -l allow-break-glass 
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l allow-demo -d 'accept a release made by "quorumseal try"'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l platform-signed -d 'accept files that only the release key vouches for'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l offline -d 'do not download the status file from status_url'
-complete -c quorumseal -n '_shtab_quorumseal_using verify' -l require-timestamp -xka "(__fish_complete_path (commandline -ct))" -d 'require a timestamp that chains to this root certificate'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l at -x -d 'check validity at this time instead of now'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l manifest -xka "(__fish_complete_path (commandline -ct))" -d 'verify everything listed in this file instead of paths'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l junit -xka "(__fish_complete_path (commandline -ct))" -d 'with --manifest, write the results as JUnit XML'

@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Publishes a service's files for each valid release, and withdraws them when it becomes invalid.
+"""Publishes the signature files of each valid release, and withdraws them when it becomes invalid.
 
 The files are meant for standard tools such as GPG, which cannot check whether Quorumseal has revoked a
-release. For that reason, nothing is published for a break-glass release, whose approval expires, and all
-services share the logic in this module that withdraws their files.
+release. For that reason, nothing is published for a break-glass release, whose approval expires.
 """
 
 import threading
 import time
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
-from typing import Final, TypeAlias
+from typing import Final
 
 from coordinator.publishing.export_progress import (
     CURSOR_KEY,
@@ -30,17 +29,13 @@ from coordinator.services.context import MAX_PAUSE_SECONDS, WAIT_SECONDS, Servic
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.messages.holders import HoldersAwaitedError
+from quorumseal.release_key import DIRECTORY
+from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies
-from quorumseal.replay.log_state import LogState
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.system.services import reporting
 
-Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
-"""A function that identifies what the exported files depend on apart from the release, such as a key.
-
-When the returned string changes, the files are withdrawn and published again.
-"""
 _REPORT_REFUSALS_FOR: Final = timedelta(days=7)
 
 
@@ -50,21 +45,14 @@ def is_recent(release: CeremonyState, *, at: datetime) -> bool:
 
 
 class ReleaseExporter:
-    """Maintains a directory ``PRODUCT@VERSION.SERVICE`` next to the bundle of each valid release.
+    """Maintains a directory ``PRODUCT@VERSION.signatures`` next to the bundle of each valid release.
 
     ``make`` returns the contents of the directory, by file name. If it raises an exception, it is retried
     with exponential backoff. It must be idempotent, because a call can be repeated after a crash.
     """
 
-    def __init__(
-        self,
-        context: ServiceContext,
-        service: str,
-        make: Callable[[CeremonyState], Mapping[str, bytes]],
-        *,
-        edition: Edition = lambda *_: "",
-    ) -> None:
-        self._context, self._service, self._make, self._edition = context, service, make, edition
+    def __init__(self, context: ServiceContext, make: Callable[[CeremonyState], Mapping[str, bytes]]) -> None:
+        self._context, self._make = context, make
         self._retries: dict[str, tuple[float, float]] = {}
         """The next retry time and backoff delay of each release, so one failure does not block the rest."""
         self.acceptances: frozenset[str] = frozenset()
@@ -74,11 +62,10 @@ class ReleaseExporter:
         """End the backoff of all failing releases."""
         self._retries = dict.fromkeys(self._retries, (time.monotonic(), WAIT_SECONDS))
 
-    def follow(self, stop: threading.Event, prepare: Callable[[], None] = lambda: None) -> None:
+    def follow(self, stop: threading.Event, prepare: Callable[[], None]) -> None:
         """Call ``prepare`` and ``work`` until ``stop`` is set. Errors are reported instead of raised."""
-        self._context.expect(self._service)
         while not stop.is_set():
-            with reporting(self._context, self._service):
+            with reporting(self._context, DIRECTORY):
                 prepare()
                 self.work(stop, wait_seconds=WAIT_SECONDS)
                 continue
@@ -86,7 +73,7 @@ class ReleaseExporter:
 
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
         """Queue the releases that new log entries affect, and process the queue for about one second."""
-        stored_cursor = self._context.get_value(self._service, CURSOR_KEY)
+        stored_cursor = self._context.get_value(DIRECTORY, CURSOR_KEY)
         cursor = ExportCursor() if stored_cursor is None else read_file(stored_cursor, ExportCursor)
         has_news = self._context.entries(cursor.position, wait_seconds=wait_seconds)
         if not self._context.is_serving:
@@ -105,7 +92,7 @@ class ReleaseExporter:
                 finished.add(release)
         cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
         if (written := write_file(cursor)) != stored_cursor:
-            self._context.put_value(self._service, CURSOR_KEY, written)
+            self._context.put_value(DIRECTORY, CURSOR_KEY, written)
 
     def _advance(self, cursor: ExportCursor) -> ExportCursor:
         # Failing releases do not count as work, so a signing outage cannot stop a scan that withdraws files.
@@ -124,7 +111,7 @@ class ReleaseExporter:
         due, pause = self._retries.get(release, (0, WAIT_SECONDS))
         if time.monotonic() < due:
             return False
-        with reporting(self._context, self._service, release):
+        with reporting(self._context, DIRECTORY, release):
             if self._reconcile(release):
                 self._retries.pop(release, None)
                 return True
@@ -138,7 +125,7 @@ class ReleaseExporter:
             False if the release is on hold. A hold expires without a log entry, so the release must stay in
             the queue.
         """
-        record = find_export(self._context.get_value, self._service, release)
+        record = find_export(self._context.get_value, release)
         with self._context.log() as (state, history):
             cases = find_ceremonies(history, index_keys.released(*release.split("@", 1)))
             conditions = {
@@ -149,16 +136,16 @@ class ReleaseExporter:
         ceremony_state = conditions.get(Validity.GOOD)
         wanted = None
         if ceremony_state:
-            edition = self._edition(state, ceremony_state)
-            wanted = ExportRecord(request=ceremony_state.request.digest, edition=edition)
+            key = find_release_key(state.policy, ceremony_state.request.product)
+            wanted = ExportRecord(request=ceremony_state.request.digest, key=key.id if key else "")
         if record is not None and replace(record, is_done=False, awaited=None) != wanted:
-            store_export(self._context.put_value, self._service, release, replace(record, is_done=False))
-            self._context.put_beside(self._service, release, {})
-            store_export(self._context.put_value, self._service, release, record := None)
+            store_export(self._context.put_value, release, replace(record, is_done=False))
+            self._context.publish_signatures(release, {})
+            store_export(self._context.put_value, release, record := None)
         if ceremony_state is not None and wanted is not None and not (record and record.is_done):
             # Record the attempt first, so that partly published files are also withdrawn later.
             if record is None:
-                store_export(self._context.put_value, self._service, release, wanted)
+                store_export(self._context.put_value, release, wanted)
             self._publish(ceremony_state, record or wanted)
         return Validity.HELD not in conditions
 
@@ -166,7 +153,7 @@ class ReleaseExporter:
         """Make and publish a release's files, or record the key share holders that they are waiting for."""
         updated = replace(record, awaited=None)
         try:
-            self._context.put_beside(self._service, ceremony.release, self._make(ceremony))
+            self._context.publish_signatures(ceremony.release, self._make(ceremony))
             updated = replace(updated, is_done=True)
         except HoldersAwaitedError as error:
             updated = replace(updated, awaited=error.holders)
@@ -175,4 +162,4 @@ class ReleaseExporter:
                 raise
         finally:
             if updated != record:
-                store_export(self._context.put_value, self._service, ceremony.release, updated)
+                store_export(self._context.put_value, ceremony.release, updated)
