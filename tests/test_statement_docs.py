@@ -72,7 +72,6 @@ HEADINGS: Final[dict[type[JsonObject], str]] = {
     Findings: "Findings",
     Finding: "Finding",
     statement_notes.Extension: "Extension",
-    statement_notes.Reminder: "Reminder",
     statement_notes.Report: "Report",
     statement_notes.KeyBlock: "Key block",
     statement_notes.GoAhead: "Go-ahead",

@@ -34,7 +34,6 @@ from quorumseal.rules.pending_approvers import (
     who_could_only_veto,
     who_could_veto,
 )
-from quorumseal.statements.notes import Reminder
 from quorumseal.statements.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.summary_line import (
@@ -129,9 +128,7 @@ class RequestEvents:
 
     def _invite(self, name: str) -> Notification:
         request, now = self._request, self._record.as_of
-        declared = self._ceremony.declared
-        manual_reminders = (logged.at for logged in declared if isinstance(logged.declaration, Reminder))
-        times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *manual_reminders)
+        times = reminder_times(self._asked_at, request.deadline, self._calendar)
         roles = [
             role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
         ]
@@ -212,7 +209,7 @@ class RequestEvents:
             to=frozenset({request.requester}),
             subject=f"Still waiting for approval: the {request.noun} of {self._name}",
             paragraphs=(f"The request {waits}. The deadline is {time_text(request.deadline)}.",),
-            command=self._command("remind"),
+            command=f"quorumseal show {self._ceremony.release}",
         )
 
     def _ended_notice(self, at: datetime) -> Notification:

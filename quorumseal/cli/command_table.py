@@ -69,7 +69,6 @@ COMMANDS: Final = {
     "request": Command(f"{_REQUESTS}.request_command", "Request approval for a release"),
     "extend": Command(f"{_REQUESTS}.extend_command", "Extend a request's deadline"),
     "cancel": Command(f"{_REQUESTS}.cancel_command", "Cancel a request"),
-    "remind": Command(f"{_REQUESTS}.remind_command", "Remind approvers who have not responded"),
     "revoke": Command(f"{_REQUESTS}.revoke_command", "Request the revocation of a release"),
     "break-glass": Command(f"{_REQUESTS}.break_glass_command", "Request a temporary emergency release"),
     "hold": Command(f"{_REQUESTS}.hold_command", "Request a temporary hold on a release"),
@@ -157,7 +156,7 @@ GROUPS: Final = {
 HELP_SECTIONS: Final = {
     "Everyday commands": ("request", "list", "approve", "reject", "show", "fetch", "verify"),
     "Get started": ("try", "join"),
-    "Manage requests": ("review", "compare", "wait", "remind", "extend", "cancel", "publish", "submit"),
+    "Manage requests": ("review", "compare", "wait", "extend", "cancel", "publish", "submit"),
     "Handle emergencies": ("break-glass", "report", "hold", "revoke"),
     "Monitor and audit": ("trust", "monitor", "audit"),
     "Administer": ("team", "policy", "key", "agent", "coordinator", "doctor"),

@@ -186,7 +186,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("break_glass.report_due", "The incident report for the break-glass release {release} is overdue",
      "To submit the report first, run:", "report {release} --reason TEXT"),
 
-    # Approvals, rejections, extensions, reminders, incident reports, and key blocks.
+    # Approvals, rejections, extensions, incident reports, and key blocks.
     ("ceremony.unknown", "The log does not contain this request", *_LIST),
     ("ceremony.ended", "The request for {release} has already ended", *_SHOW),
     ("ceremony.ended committed", "{release} already has all required approvals", *_SHOW),
@@ -235,10 +235,6 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("request.deadline extension",
      "The new deadline must be between the current deadline and the request's expiry",
      *_SHOW),
-    ("statement.quota reminder_interval",
-     "The approvers were already reminded about {release} within the last hour", *_SHOW),
-    ("statement.quota reminders", "You have reached the limit of reminders for {release}",
-     "Contact the approvers directly. To see who has not responded, run:", "show {release}"),
     ("request.mismatch report",
      "{release} is not an approved break-glass release, so it needs no incident report",
      *_SHOW),

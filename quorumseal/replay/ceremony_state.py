@@ -2,8 +2,8 @@
 """The full record of a ceremony, and functions that load such records from the store.
 
 The kernel's ``Ceremony`` contains only a request and its decisions. ``CeremonyState`` adds what else the log
-says about the request: its deadline extensions, reminders, and incident reports, how it ended, and who
-witnessed its commit.
+says about the request: its deadline extensions and incident reports, how it ended, and who witnessed its
+commit.
 """
 
 from collections.abc import Mapping

@@ -1,30 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rules for who may extend a deadline, send a reminder, or file a break-glass report.
+"""Rules for who may extend a deadline or file a break-glass report.
 
 Every reader of the log applies these rules, so a declaration that breaks them has no effect even if the
 coordinator logs it.
 """
 
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Final
 
-from quorumseal.errors import require
+from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.receipts import check_deliverable_by, check_delivery_declaration
-from quorumseal.statements.notes import (
-    Extension,
-    GoAhead,
-    Receipt,
-    Reminder,
-    Report,
-    RequestDeclaration,
-    Unreadable,
-)
+from quorumseal.statements.notes import Extension, GoAhead, Receipt, Report, RequestDeclaration, Unreadable
 from quorumseal.statements.policy_settings import PolicySettings
 
-MIN_TIME_BETWEEN_REMINDERS: Final = timedelta(hours=1)
-MAX_REMINDERS_PER_SIGNER: Final = 10
 MAX_REPORTS_PER_SIGNER: Final = 3
 
 
@@ -37,19 +27,15 @@ def check_declaration(
     at: datetime,
 ) -> None:
     """Check that a declaration about a request is allowed at ``at``."""
-    if isinstance(declaration, Receipt | GoAhead):
-        check_delivery_declaration(declaration, ceremony, policy, settings, at=at)
-        return
-    if isinstance(declaration, Report):
-        _check_report(declaration, ceremony, policy)
-        return
-    check_open(ceremony)
-    require(at < ceremony.deadline, "ceremony.expired", release=ceremony.release)
-    if isinstance(declaration, Extension):
-        _check_extension(declaration, ceremony, settings)
-    else:
-        require(isinstance(declaration, Reminder), "statement.unreadable", detail="an unknown declaration")
-        _check_reminder(declaration, ceremony, at)
+    match declaration:
+        case Extension():
+            _check_extension(declaration, ceremony, settings, at)
+        case Report():
+            _check_report(declaration, ceremony, policy)
+        case Receipt() | GoAhead():
+            check_delivery_declaration(declaration, ceremony, policy, settings, at=at)
+        case _:
+            raise QuorumsealError("statement.unreadable", detail="an unknown declaration")
 
 
 def check_open(ceremony: CeremonyState) -> None:
@@ -69,9 +55,11 @@ def who_may_extend(ceremony: CeremonyState) -> set[str]:
 
 
 def _check_extension(
-    extension: Extension, ceremony: CeremonyState, settings: PolicySettings | Unreadable
+    extension: Extension, ceremony: CeremonyState, settings: PolicySettings | Unreadable, at: datetime
 ) -> None:
     request, release, signer = ceremony.request, ceremony.release, extension.signer
+    check_open(ceremony)
+    require(at < ceremony.deadline, "ceremony.expired", release=release)
     require(signer in who_may_extend(ceremony), "statement.not_allowed", cause="extension", release=release)
     # A replica that cannot read the limit follows the extensions that a newer coordinator has logged.
     # Otherwise it would show an open request as expired. ``check_readable`` refuses new extensions.
@@ -86,18 +74,6 @@ def _check_extension(
         is_in_range, "request.deadline", cause="extension", release=release, earliest=earliest, latest=latest
     )
     check_deliverable_by(extension.deadline, request, settings)
-
-
-def _check_reminder(reminder: RequestDeclaration, ceremony: CeremonyState, at: datetime) -> None:
-    earlier = [logged for logged in ceremony.declared if isinstance(logged.declaration, Reminder)]
-    own_count = sum(declaration.declaration.signer == reminder.signer for declaration in earlier)
-    is_within_quota = own_count < MAX_REMINDERS_PER_SIGNER
-    require(is_within_quota, "statement.quota", cause="reminders", release=ceremony.release, limit=own_count)
-    allowed_at = earlier[-1].at + MIN_TIME_BETWEEN_REMINDERS if earlier else at
-    is_due = allowed_at <= at
-    require(
-        is_due, "statement.quota", cause="reminder_interval", release=ceremony.release, earliest=allowed_at
-    )
 
 
 def _check_report(report: Report, ceremony: CeremonyState, policy: Policy) -> None:

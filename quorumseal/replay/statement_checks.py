@@ -23,20 +23,13 @@ from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import check_digest, digest_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.statements.notes import Declaration, Extension, GoAhead, KeyBlock, Receipt, Reminder, Report
+from quorumseal.statements.notes import Declaration, Extension, GoAhead, KeyBlock, Receipt, Report
 
 MAX_REQUEST_BYTES: Final = 256 << 10
 MAX_STATEMENT_BYTES: Final = 4 << 10
 """The size limit for a statement other than a request, excluding the artifacts that an approval repeats."""
 
-_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (
-    Extension,
-    Reminder,
-    Report,
-    Receipt,
-    GoAhead,
-    KeyBlock,
-)
+_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (Extension, Report, Receipt, GoAhead, KeyBlock)
 
 
 def find_decided_request(payload: bytes) -> str | None:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Signed content that the kernel ignores: the ``notes`` field of statements, and declarations.
 
-A declaration is a statement that only the coordinator's rules interpret: a deadline extension, a reminder, a
-break-glass report, a key block, or one of the statements about the delivery of a release.
+A declaration is a statement that only the coordinator's rules interpret: a deadline extension, a break-glass
+report, a key block, or one of the statements about the delivery of a release.
 
 The format allows any content in ``notes``, so a newer version can sign fields that this version does not
 know. Notes that this version cannot read must never be replaced with default values, because the signer may
@@ -113,12 +113,6 @@ class Extension(RequestDeclaration, kw_only=True):
     TYPE = "https://quorumseal.dev/extension/v1"
 
     deadline: datetime
-
-
-class Reminder(RequestDeclaration, kw_only=True):
-    """A declaration that asks the coordinator to remind the approvers who have not decided yet."""
-
-    TYPE = "https://quorumseal.dev/reminder/v1"
 
 
 class Report(RequestDeclaration, kw_only=True):

@@ -21,7 +21,6 @@ from quorumseal.record.release_record import (
 )
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
-from quorumseal.replay.extensions_and_reports import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.rules.release_validity import Validity
 from quorumseal.terminal.formatting import MAX_LISTED_NAMES, count_text, names_text
@@ -234,8 +233,8 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
                 continue
             if request not in record.open_requests:
                 continue
-        for label, subcommand, options in _commands_for(step, record, viewer):
-            selector = which if subcommand in ("remind", "reject") else ""
+        for label, subcommand, options in _commands_for(step, viewer):
+            selector = which if subcommand == "reject" else ""
             commands.append((label, f"quorumseal {subcommand} {release}{selector}{options}{viewer.options}"))
     commands = [*{command: (label, command) for label, command in commands}.values()]
     if record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
@@ -320,16 +319,10 @@ def _find_urgent_label(request: RequestRecord) -> str | None:
     return f"To get it ratified, ask {names} to run:" if request.ratifies else None
 
 
-def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
+def _commands_for(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
     """Yield the label, subcommand, and options that the viewer needs for a step, if the viewer can act."""
     is_mine = viewer.name in step.signers
-    # Do not suggest a reminder after recent activity. The coordinator limits the rate of reminders.
-    can_remind = all(event.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for event in record.timeline)
     match step.action:
-        case PendingAction.DECIDE if (
-            can_remind and step.request and viewer.name == record.request(step.request).requester
-        ):
-            yield f"To remind {names_text(step.signers, limit=3)}:", "remind", ""
         case PendingAction.VETO if is_mine:
             yield "To veto it:", "reject", " --reason TEXT"
         case PendingAction.DECIDE | PendingAction.WITNESS | PendingAction.VETO:

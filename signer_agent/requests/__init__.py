@@ -3,7 +3,7 @@
 
 ``request``, ``break-glass``, ``hold``, and ``revoke`` each create a request, and share the same steps:
 ``drafts`` builds the unsigned request, and ``submission`` displays it, asks for confirmation, and then signs
-and sends it. ``extend``, ``remind``, ``cancel``, and ``report`` sign a statement about an existing request.
+and sends it. ``extend``, ``cancel``, and ``report`` sign a statement about an existing request.
 ``reuse`` decides whether a request without files may take the files of an earlier request.
 
 ``reapproval`` implements ``--reapprove``, which repeats many requests or approvals at once after a key is

@@ -60,8 +60,8 @@ def run(options: Options) -> int:
         )
         if until and until < deadline and ceremony.request.action is Action.RELEASE:
             reason = f"The ratification is due by {time_text(until)}, when the break-glass release expires"
-            next_step = "An extension cannot postpone that. To remind the approvers, run:"
-            command = context.command(f"remind {options.release.argument}")
+            next_step = "An extension cannot postpone that. To see who has not approved yet, run:"
+            command = context.command(f"show {options.release.argument}")
             raise UserFacingError("request.deadline", reason, next_step, cause="extension", command=command)
         check_draft(context.agent, draft)
         subject, later = describe_request(ceremony.request), time_text(deadline)

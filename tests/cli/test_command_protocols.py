@@ -48,7 +48,6 @@ import signer_agent.requests.cancel_command
 import signer_agent.requests.extend_command
 import signer_agent.requests.hold_command
 import signer_agent.requests.publish_command
-import signer_agent.requests.remind_command
 import signer_agent.requests.report_command
 import signer_agent.requests.request_command
 import signer_agent.requests.revoke_command
@@ -113,7 +112,6 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(signer_agent.requests.extend_command),
         command(signer_agent.requests.hold_command),
         command(signer_agent.requests.publish_command),
-        command(signer_agent.requests.remind_command),
         command(signer_agent.requests.report_command),
         command(signer_agent.requests.request_command),
         command(signer_agent.requests.revoke_command),

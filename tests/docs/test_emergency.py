@@ -17,7 +17,7 @@ def test_a_release_is_requested_put_on_hold_and_revoked_as_the_guides_show(team:
     guide = Guide("how-to/request.md", team.create_organization())
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     guide.run("alice", "quorumseal cancel")
-    for command in ("request", "remind", "extend"):
+    for command in ("request", "extend"):
         guide.run("alice", f"quorumseal {command}")
     for approver in ("bob", "carol"):
         team.run(approver, "approve widget@1.0 --yes")

@@ -14,7 +14,7 @@ from quorumseal.record.release_record import PendingAction, ReleaseRecord, diges
 from quorumseal.record.request_summary import RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import DecisionNotes, Evidence, Extension, Reminder, Report
+from quorumseal.statements.notes import DecisionNotes, Evidence, Extension, Report
 from tests.harness.documents import (
     DAY,
     HOUR,
@@ -194,7 +194,6 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
     urgent = org.release(action="break-glass")
     ratification = org.submit_request()
     org.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
-    org.declare(Reminder, "rita", request=ratification.digest)
     org.reject(ratification, "bob")
     org.now += MINUTE
     org.declare(Report, "alice", request=urgent.digest, text=org.attach("A certificate"))
@@ -213,7 +212,6 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
         "rita requested the ratification",
         "bob rejected the ratification",
         "rita extended the deadline",
-        "rita sent a reminder",
         "alice submitted an incident report A certificate",
         "rita canceled the ratification",
         "The ratification was canceled",

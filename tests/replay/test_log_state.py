@@ -30,7 +30,7 @@ from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.policy_lookup import all_logs, all_policies, load_policy
 from quorumseal.replay.statement_checks import is_logged
 from quorumseal.rules.proposals import build_signed_policy
-from quorumseal.statements.notes import Extension, KeyBlock, Reminder, Unreadable
+from quorumseal.statements.notes import Extension, KeyBlock, Report, Unreadable
 from quorumseal.statements.policy_settings import agent_keys_of
 from tests.harness.conformance import LOGS
 from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
@@ -91,7 +91,8 @@ def busy_org() -> InMemoryOrg:
     org.change(log=witnessed_log(threshold=2, origin="log.acme.example/2"))
     org.release("2.0", witness="alice bob")
     org.release("2.0", product="gadget")
-    org.declare(Reminder, "bob", request=org.approve(org.submit_request(version="3.0"), "alice").digest)
+    asked = org.approve(org.submit_request(version="3.0"), "alice")
+    org.declare(Extension, "bob", request=asked.digest, deadline=org.now + 4 * DAY)
     org.block("dan", "alice bob", invitation=key("invitation"))
     return org
 
@@ -189,10 +190,10 @@ def test_an_unknown_forged_misplaced_or_invalid_note_does_not_change_the_state()
 
 def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
     org = InMemoryOrg()
-    asked = org.submit_request()
-    reminder = sign(Reminder(signer="bob", signed_at=START, request=asked.digest), "bob")
+    asked = org.release(action="break-glass")
+    report = sign(Report(signer="bob", signed_at=START, request=asked.digest, text=org.attach("x")), "bob")
     for _ in range(2):
-        org.force("note", reminder.to_json(), asked)
+        org.force("note", report.to_json(), asked)
         org.wait(2 * HOUR)
     assert len(org.ceremony_state_of(asked).declared) == 1
 

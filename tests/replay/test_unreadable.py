@@ -16,7 +16,6 @@ from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.statements.notes import (
     DecisionNotes,
     Extension,
-    Reminder,
     RequestNotes,
     Unreadable,
     attachments_of,
@@ -87,10 +86,9 @@ def test_the_policy_does_not_change_under_unreadable_settings(org: InMemoryOrg) 
     assert attempt(org, org.change, notes=SIGNED_SETTINGS) == "policy.unreadable"
 
 
-def test_members_still_reject_block_hold_remind_and_cosign(org: InMemoryOrg) -> None:
+def test_members_still_reject_block_hold_and_cosign(org: InMemoryOrg) -> None:
     request = org.force_request(version="2.0")
     assert invited_approvers(org.ceremony_state_of(request), org.state)["security"] == ("carol", "dan")
-    org.declare(Reminder, "rita", request=request.digest)
     assert org.ceremony_state_of(org.reject(request, "carol")).ending is EndReason.REJECTED
     org.block("dan", "alice bob")
     assert {key("dan").id, key("dan/witness").id} <= org.state.blocked
@@ -159,7 +157,9 @@ def test_a_declaration_with_notes_is_refused_unless_it_is_a_block() -> None:
     org, notes = InMemoryOrg(), {"future_field": 1}
     request = org.submit_request()
     assert (
-        attempt(org, org.declare, Reminder, "rita", request=request.digest, notes=notes)
+        attempt(
+            org, org.declare, Extension, "rita", request=request.digest, deadline=START + 4 * DAY, notes=notes
+        )
         == "statement.unreadable"
     )
     org.block("dan", "alice bob", notes=notes)

@@ -13,7 +13,7 @@ from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.statement_checks import find_decided_request
 from quorumseal.rules.proposals import Enrollment, check_valid_successor, open_enrollment
 from quorumseal.rules.state_machine import MAX_PAYLOAD_BYTES
-from quorumseal.statements.notes import Reminder, Report
+from quorumseal.statements.notes import Extension, Report
 from tests.harness.documents import DAY, MINUTE, START, rejection, revoked_keys, sign, signer
 from tests.harness.in_memory_org import ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
@@ -80,14 +80,14 @@ def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a
 def test_a_note_entry_that_names_a_previous_entry_is_ignored(previous: str | None, counted: int) -> None:
     org = InMemoryOrg()
     request = org.submit_request()
-    reminder = Reminder(signer="rita", signed_at=org.now, request=request.digest)
+    extension = Extension(signer="rita", signed_at=org.now, request=request.digest, deadline=START + 4 * DAY)
     note = Entry(
         type=EntryType.NOTE,
         at=org.now,
         policy=request.policy,
         ceremony=request.digest,
         previous=previous,
-        body=sign(reminder, "rita").to_json(),
+        body=sign(extension, "rita").to_json(),
     )
     state = append_entry(org.state, note, org.store, at=org.now)
     assert len(state.open_ceremonies[request.digest].declared) == counted

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests for deadline extensions, reminders, and break-glass reports."""
+"""Tests for deadline extensions and break-glass reports."""
 
 import pytest
 
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.extensions_and_reports import check_declaration
-from quorumseal.statements.notes import Extension, Reminder, Report, RequestDeclaration
-from tests.harness.documents import DAY, HOUR, MINUTE
+from quorumseal.statements.notes import Extension, Report, RequestDeclaration
+from tests.harness.documents import DAY, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import FOREIGN, OK, TICK, answer
 from tests.rules.submission_helpers import declares
@@ -71,17 +71,13 @@ def test_an_extension_postpones_the_timeout_but_cannot_revive_an_expired_request
     assert declares(org, Extension, "bob", request=asked.digest, deadline=asked.expires) == "ceremony.expired"
 
 
-def test_reminders_are_limited_to_one_per_hour_and_ten_per_signer() -> None:
+def test_an_extension_is_refused_from_a_passkey_and_after_the_request_has_ended() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
-    for _ in range(10):
-        assert declares(org, Reminder, "bob", request=asked.digest) == OK
-        org.wait(HOUR - TICK)
-        assert declares(org, Reminder, "rita", request=asked.digest) == "statement.quota reminder_interval"
-        org.wait(TICK)
-    answers = [declares(org, Reminder, by, request=asked.digest) for by in ("bob", "bob/phone", "rita")]
-    assert answers == ["statement.quota reminders", "statement.passkey", OK]
-    assert declares(org, Reminder, "dan", request=org.approve(asked).digest) == "ceremony.ended committed"
+    fields = {"request": asked.digest, "deadline": asked.expires}
+    assert declares(org, Extension, "bob/phone", **fields) == "statement.passkey"
+    org.approve(asked)
+    assert declares(org, Extension, "dan", **fields) == "ceremony.ended committed"
 
 
 def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_change() -> None:
@@ -106,7 +102,7 @@ def test_each_person_can_file_three_break_glass_reports_even_after_a_policy_chan
     ] * 3 + ["bob"]
 
 
-def test_a_declaration_of_an_unknown_kind_is_refused_instead_of_being_treated_as_a_reminder() -> None:
+def test_a_declaration_of_an_unknown_kind_is_refused() -> None:
     org = InMemoryOrg()
     asked = org.submit_request()
     unknown = RequestDeclaration(signer="rita", signed_at=org.now, request=asked.digest)

@@ -14,7 +14,7 @@ from quorumseal.replay.cosignatures import CosignatureTracker
 from quorumseal.replay.log_store import MemoryStore, StoredEntry
 from quorumseal.replay.statement_checks import is_logged
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
-from quorumseal.statements.notes import Reminder
+from quorumseal.statements.notes import Extension
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, sign
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.kernel.results import TICK, answer
@@ -102,7 +102,7 @@ def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> Non
 
     monkeypatch.setattr(Key, "has_signed", counting)
     asked = org.submit_request()
-    org.declare(Reminder, "bob", request=asked.digest)
+    org.declare(Extension, "bob", request=asked.digest, deadline=START + 4 * DAY)
     org.approve(asked)
     assert len(verified) == 4
 

@@ -9,7 +9,7 @@ from tests.harness.documents import ARTIFACT
 pytestmark = pytest.mark.slow
 
 TAKE_A_RELEASE = (
-    *("show", "review", "approve", "wait", "fetch", "remind", "cancel", "publish", "request"),
+    *("show", "review", "approve", "wait", "fetch", "cancel", "publish", "request"),
     *(
         "extend --deadline 1d",
         "reject --reason X",

@@ -9,8 +9,8 @@ from quorumseal.statements.attachments import Attachment, check_attachments
 from quorumseal.statements.notes import (
     DecisionNotes,
     Evidence,
+    GoAhead,
     KeyBlock,
-    Reminder,
     Report,
     RequestNotes,
     attachments_of,
@@ -45,7 +45,11 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
         Report(signer="bob", signed_at=START, request="", text=FOREIGN),
         KeyBlock(signer="bob", signed_at=START, policy="", owner="bob", keys=frozenset(), reason=FOREIGN),
     ]
-    silent = [no, replace(no, notes={"reason": 1}), Reminder(signer="bob", signed_at=START, request=FOREIGN)]
+    silent = [
+        no,
+        replace(no, notes={"reason": 1}),
+        GoAhead(signer="bob", signed_at=START, request=FOREIGN, policy=FOREIGN),
+    ]
     assert [attachments_of(statement) for statement in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3
 
 

@@ -242,7 +242,7 @@ def test_suggested_commands_are_limited_to_those_that_the_viewer_can_run() -> No
     org.wait(HOUR)
     assert [suggested(name) for name in ("carol", "rita", None)] == [
         ["approve --home h"],
-        ["remind --home h"],
+        ["wait --home h"],
         ["wait --home h"],
     ]
     org.submit_request("bob")

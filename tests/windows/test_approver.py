@@ -80,7 +80,6 @@ def test_no_command_ends_in_a_traceback(org: ProcessOrg) -> None:
         "compare widget-3.0.tar.gz widget-3.0.tar.gz",
         "trust update --trust .quorumseal/agent-trust.json --status status.json",
         f"request widget@3.1 {org.build('3.1')} --yes",
-        "remind widget@3.1",
         "extend widget@3.1 --deadline 20d --yes",
         "cancel widget@3.1 --reason Mistake. --yes",
         "hold widget@3.0 --reason Checking. --yes",

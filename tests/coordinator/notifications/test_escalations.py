@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.statements.notes import Reminder, RequestNotes
+from quorumseal.statements.notes import RequestNotes
 from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE, need, signer
 from tests.harness.findings import org_with_findings
@@ -45,15 +45,15 @@ def test_one_command_approves_an_emergency_and_later_ratifies_it() -> None:
 
 def test_approvers_get_one_invitation_each_and_still_get_the_reminders_of_the_regular_request() -> None:
     notifier = Notifier(org := org_with_findings(rules=BY_ENGINEERS))
-    org.escalate(regular := org.submit_request(), "rita")
+    regular = org.submit_request(notes=RequestNotes(deadline=org.now + 4 * HOUR).to_json())
+    org.escalate(regular, "rita")
     assert notifier.dispatch() == {
         "Break-glass: review widget 1.0 now": "alice bob",
         "Break-glass: widget 1.0 was requested": "audit carol dan rita",
         "Please review widget 1.0": "carol dan",
     }
-    org.wait(2 * HOUR)
-    org.declare(Reminder, "rita", request=regular.digest)
-    assert notifier.dispatch() == {
+    assert notifier.dispatch(2 * HOUR) == {
+        "Still waiting for approval: the release of widget 1.0": "rita",
         "Please review widget 1.0": "alice bob",
         "Reminder: Please review widget 1.0": "carol dan",
     }

@@ -13,7 +13,7 @@ from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.statements.calendar import BusinessCalendar
-from quorumseal.statements.notes import Extension, Reminder, Report
+from quorumseal.statements.notes import Extension, Report
 from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
 from tests.harness.findings import org_with_findings
@@ -93,8 +93,7 @@ def test_with_a_threshold_key_a_passkey_signer_gets_only_one_link_with_which_to_
     assert notifier.message("erin").link == notifier.phone_link(asked.digest, "erin")
     org.approve(asked, "alice")
     assert notifier.dispatch() == {}
-    org.wait(2 * HOUR)
-    org.declare(Reminder, "rita", request=asked.digest)
+    org.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
     assert notifier.dispatch() == {"Reminder: Please review widget 1.0": "carol dan"}
 
 
@@ -208,14 +207,11 @@ def test_reminders_before_a_timeout_go_to_needed_approvers_during_business_hours
     assert expired.paragraphs[1].startswith("The coordinator keeps any uploaded files until ")
 
 
-def test_a_manual_reminder_or_a_timeout_extension_notifies_the_pending_approvers() -> None:
+def test_a_timeout_extension_notifies_the_pending_approvers() -> None:
     org = org_with_findings(at=MONDAY)
     notifier = Notifier(org)
     asked = org.approve(org.submit_request(), "alice")
     notifier.dispatch()
-    org.wait(2 * HOUR)
-    org.declare(Reminder, "rita", request=asked.digest)
-    assert notifier.dispatch() == {"Reminder: Please review widget 1.0": "carol dan"}
     org.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
     assert notifier.dispatch() == {"Reminder: Please review widget 1.0": "carol dan"}
 

@@ -36,7 +36,7 @@ from quorumseal.replay.log_store import MemoryStore
 from quorumseal.replay.policy_lookup import read_policy
 from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
-from quorumseal.statements.notes import Extension, KeyBlock, Reminder
+from quorumseal.statements.notes import Extension, KeyBlock
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.harness.documents import ARTIFACT, DAY, START, approval, names, rejection, subject
@@ -134,7 +134,6 @@ def statements() -> Iterator[bytes]:
     for document in (
         _ORG.draft(version="3.0"),
         Extension(**said, request=_OPEN.digest, deadline=at + 4 * DAY),
-        Reminder(**said, request=_OPEN.digest),
         KeyBlock(**said, policy=policy, owner="rita", keys=frozenset({key("rita").id})),
     ):
         yield b"\3" + write_payload(document)

@@ -35,4 +35,4 @@ def test_a_break_glass_ratification_is_due_when_the_release_expires_and_cannot_b
     assert record["requests"][-1]["deadline"] == record["verdict"]["until"]
     refused = people.refused("rita", "extend widget@1.0 --deadline 1d --yes")
     assert refused.code_and_cause == "request.deadline extension"
-    assert refused.err.endswith("run:\n  quorumseal remind widget@1.0\n")
+    assert refused.err.endswith("run:\n  quorumseal show widget@1.0\n")

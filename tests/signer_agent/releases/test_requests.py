@@ -11,7 +11,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.calendar import BusinessCalendar, read_duration
-from quorumseal.statements.notes import Extension, Reminder, Report
+from quorumseal.statements.notes import Extension, Report
 from quorumseal.statements.policy_settings import PolicySettings
 from quorumseal.system.business_time import plan_times
 from tests.harness.cli_org import CliOrg
@@ -171,14 +171,9 @@ def test_requesting_revoked_files_needs_the_lift_option_and_approvers_are_warned
     assert "lifts the revocation of widget 1.0, and contains some of the same files" in answer.text
 
 
-def test_extend_adds_to_the_current_timeout_and_a_reminder_is_suggested_only_once(
-    people: CliOrg,
-) -> None:
+def test_extend_adds_to_the_current_timeout(people: CliOrg) -> None:
     people.org.submit_request()
     deadline = people.ceremony_states()[0].deadline
-    answer = people.paste("rita", people.run("rita", "show widget@1.0"))
-    assert len(people.ceremony_states()[0].declarations(Reminder)) == 1
-    assert answer.out.endswith("quorumseal wait widget@1.0\n")
     people.run("rita", "extend widget@1.0 --deadline 2d", "yes")
     assert people.ceremony_states()[0].deadline == deadline + 2 * DAY
 
