@@ -51,7 +51,6 @@ from quorumseal.rules.proposals import (
 from quorumseal.statements import notes as statement_notes
 from quorumseal.statements import policy_settings
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.calendar import BusinessCalendar
 from quorumseal.threshold.shares import combine_shares
 from tests.harness.key_shares import threshold_key
 from tests.harness.keys import key, secret
@@ -81,7 +80,6 @@ HEADINGS: Final[dict[type[JsonObject], str]] = {
     Proposal: "Proposal",
     policy_settings.PolicySettings: "Policy settings",
     policy_settings.AgentKey: "Agent key",
-    BusinessCalendar: "Calendar",
     policy_settings.SourceRepository: "Source",
     policy_settings.TrustedCiJob: "CI job",
     policy_settings.CiAccount: "CI account",

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.channels.notification import Notification, everybody, find_calendar, in_working_time, members
+from quorumseal.channels.notification import Notification, everybody, members
 from quorumseal.messages.formatting import unconfirmed_texts
 from quorumseal.messages.status_size import find_size_warning
 from quorumseal.replay import index_keys
@@ -176,10 +176,10 @@ def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) ->
 
 
 def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
-    end, calendar = state.policy.expires, find_calendar(state)
+    end = state.policy.expires
     marks = (end - timedelta(days=days) for days in WARNING_DAYS)
-    passed = [instant for instant in marks if instant <= at and in_working_time(instant, calendar) <= at]
-    if passed or end <= at:
+    passed = [instant for instant in marks if instant <= at]
+    if passed:
         has_ended = end <= at
         verb = "expired" if has_ended else "expires"
         yield Notification(

@@ -10,16 +10,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from coordinator.notifications.request_events import RequestEvents, count_warnings, describe_approvals
-from quorumseal.channels.notification import (
-    AUDIT,
-    Notification,
-    everybody,
-    find_calendar,
-    half_time,
-    in_working_time,
-    newest_of,
-    reminder_times,
-)
+from quorumseal.channels.notification import AUDIT, Notification, everybody, half_time, latest_round
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
@@ -126,9 +117,8 @@ class ReleaseEvents:
             return replace(notice, to=notice.to | {AUDIT}, command="quorumseal request --reapprove")
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
-            times = reminder_times(since, verdict.until, find_calendar(self._state))
             outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
-            at = newest_of(since, times, at=self._record.as_of)
+            at = latest_round(since, verdict.until, at=self._record.as_of)
             about, paragraphs = f"{notice.about} {verdict.until}", (*notice.paragraphs, outlook)
             return replace(notice, about=about, round=str(at), at=at, paragraphs=paragraphs)
         return notice
@@ -164,10 +154,7 @@ class ReleaseEvents:
         holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)
         freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
         if until := record.verdict.ratify_by:
-            # If the release expires before the next working day, the reminders cannot wait for that day.
-            times = reminder_times(since, until, find_calendar(self._state))
-            times = times or reminder_times(since, until, None)
-            at = newest_of(since, times, at=record.as_of)
+            at = latest_round(since, until, at=record.as_of)
             notice = self._status_notice(
                 "provisional",
                 f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
@@ -228,7 +215,6 @@ class ReleaseEvents:
         settings = self._state.settings
         if isinstance(settings, Unreadable):  # This version does not know when reports are due.
             return
-        calendar = settings.calendar
         for step in (step for step in self._record.next_steps if step.action is PendingAction.REPORT):
             ceremony = self._ceremonies[step.request or ""]
             start = ceremony.chain[-1].entry.at
@@ -236,7 +222,7 @@ class ReleaseEvents:
             due = Notification(
                 kind="report-due",
                 about=ceremony.request.digest,
-                at=min(half_time(start, end, calendar), end),
+                at=half_time(start, end),
                 to=frozenset(step.signers),
                 subject=f"Incident report due for the break-glass release of {self._name}",
                 paragraphs=(f"{names_text(step.signers, 'or')} must submit the report by {time_text(end)}.",),
@@ -245,8 +231,7 @@ class ReleaseEvents:
             if self._record.as_of < end:
                 yield due
             subject = f"Incident report overdue for the break-glass release of {self._name}"
-            due_at = in_working_time(end, calendar)
-            yield replace(due, kind="report-late", at=due_at, to=due.to | {AUDIT}, subject=subject)
+            yield replace(due, kind="report-late", at=end, to=due.to | {AUDIT}, subject=subject)
 
     def _who(self, task: PendingAction) -> list[str]:
         return [name for step in self._record.next_steps if step.action is task for name in step.signers]

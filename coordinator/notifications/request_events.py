@@ -14,14 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.channels.notification import (
-    Notification,
-    everybody,
-    find_calendar,
-    half_time,
-    newest_of,
-    reminder_times,
-)
+from quorumseal.channels.notification import Notification, everybody, half_time, latest_round
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
@@ -71,9 +64,6 @@ class RequestEvents:
         self._emergencies = [other for other in record.requests if other.escalates == request.digest]
         self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
         self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
-        # A break-glass release also expires on a weekend, so its ratification cannot wait for working hours.
-        is_routine = request.action is Action.RELEASE and record.verdict.ratify_by is None
-        self._calendar = find_calendar(state) if is_routine else None
 
     def draw(self) -> Iterator[Notification]:
         """Yield the notifications for this request.
@@ -128,7 +118,7 @@ class RequestEvents:
 
     def _invite(self, name: str) -> Notification:
         request, now = self._request, self._record.as_of
-        times = reminder_times(self._asked_at, request.deadline, self._calendar)
+        round_at = latest_round(self._asked_at, request.deadline, at=now)
         roles = [
             role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
         ]
@@ -143,7 +133,7 @@ class RequestEvents:
             kind="decide",
             # Whoever was invited before the emergency was approved must now be asked to ratify it.
             about=f"{request.digest} {request.kind}" if request.ratifies else request.digest,
-            round=f"{newest_of(self._asked_at, times, at=now)} {request.deadline}{self._link_round}",
+            round=f"{round_at} {request.deadline}{self._link_round}",
             at=max(now, self._asked_at + _REQUESTER_INVITATION_DELAY) if name == request.requester else now,
             to=frozenset({name}),
             subject=_INVITATION_SUBJECTS[request.kind].format(self._name) + count_warnings(request),
@@ -205,7 +195,7 @@ class RequestEvents:
         return Notification(
             kind="unanswered",
             about=request.digest,
-            at=half_time(self._asked_at, request.deadline, self._calendar),
+            at=half_time(self._asked_at, request.deadline),
             to=frozenset({request.requester}),
             subject=f"Still waiting for approval: the {request.noun} of {self._name}",
             paragraphs=(f"The request {waits}. The deadline is {time_text(request.deadline)}.",),

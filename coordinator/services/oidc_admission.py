@@ -55,9 +55,9 @@ from quorumseal.rpc.protobuf_conversion import at_most
 from quorumseal.rpc.v1.coordinator_pb2 import RequestReleaseForJobRequest
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.approval_renewal import draft_resumed_request, find_interrupted, first_requested_at
+from quorumseal.rules.deadlines import plan_times
 from quorumseal.statements.attachments import SALT_BYTES, Attachment
 from quorumseal.statements.notes import TOKEN_FILE, Evidence, RequestNotes, attachments_of, require_readable
-from quorumseal.system.business_time import plan_times
 from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
 

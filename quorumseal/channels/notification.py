@@ -1,20 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Defines notifications, their recipients, and the interface of the channels that send them.
 
-This module also schedules reminders, halfway to a deadline and shortly before it. With a business calendar,
-reminders are sent during working hours. Reminders for urgent requests ignore the calendar.
+This module also schedules reminders, halfway to a deadline and shortly before it.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final, Protocol
-from zoneinfo import ZoneInfo
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, field
 from quorumseal.replay.log_state import LogState
-from quorumseal.statements.calendar import BusinessCalendar, working_periods
-from quorumseal.statements.notes import Unreadable
 
 AUDIT: Final = "audit"
 """The name of a special recipient who is not a signer, but receives all organization-wide notifications."""
@@ -115,47 +111,18 @@ LAST_CALL: Final = timedelta(hours=2)
 MIN_REMINDER_GAP: Final = timedelta(hours=1)
 
 
-def find_calendar(state: LogState) -> BusinessCalendar | None:
-    """Return the organization's calendar. Without a readable calendar, notifications go out at any hour."""
-    return None if isinstance(state.settings, Unreadable) else state.settings.calendar
+def half_time(start: datetime, end: datetime) -> datetime:
+    """Return the midpoint between two times."""
+    return start + (end - start) / 2
 
 
-def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime:
-    """Return ``at`` if it is within working hours, or else the start of the next working period."""
-    if calendar is None:
-        return at
-    zone = ZoneInfo(calendar.zone)
-    periods = working_periods(calendar, zone, at.astimezone(zone).date())
-    return next(max(starts, at) for starts, ends in periods if at < ends)
+def latest_round(start: datetime, end: datetime, *, at: datetime) -> datetime:
+    """Return when the latest reminder of a deadline became due, or ``start`` if none has.
 
-
-def half_time(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> datetime:
-    """Return the midpoint between two times, postponed to working hours if there is a calendar."""
-    return in_working_time(start + (end - start) / 2, calendar)
-
-
-def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> list[datetime]:
-    """Return the reminder times for a deadline.
-
-    If there is a business calendar, every reminder is within working hours, including the last reminder.
+    Several missed reminders therefore result in only one.
     """
-    last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
-    times = [start]
-    for instant in sorted((half_time(start, end, calendar), last)):
-        if times[-1] + MIN_REMINDER_GAP <= instant < end:
-            times.append(instant)
-    return times[1:]
-
-
-def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> datetime:
-    """Return the latest of the times that has passed, so that several missed reminders result in only one."""
-    return max([start, *(instant for instant in times if instant <= at)])
-
-
-def _last_call(start: datetime, end: datetime, calendar: BusinessCalendar) -> datetime:
-    zone, call = ZoneInfo(calendar.zone), start
-    for starts, ends in working_periods(calendar, zone, start.astimezone(zone).date()):
-        if starts + MIN_REMINDER_GAP > end:
-            break
-        call = max(starts, min(ends, end) - LAST_CALL)
-    return call
+    latest = start
+    for instant in sorted((half_time(start, end), end - LAST_CALL)):
+        if latest + MIN_REMINDER_GAP <= instant <= at:
+            latest = instant
+    return latest

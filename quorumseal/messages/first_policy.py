@@ -12,12 +12,13 @@ from datetime import datetime
 from typing import Final
 
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
-from quorumseal.messages.formatting import all_of, expiry_text, quorum_text, root_text, rule_text, span_text
+from quorumseal.messages.formatting import all_of, expiry_text, quorum_text, root_text, rule_text
 from quorumseal.messages.policy_summary import Line, describe_machines, describe_settings, roles_text
 from quorumseal.policy.defaults import suggest_policy_config
 from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
 from quorumseal.policy.proposal_builder import default_expiry
 from quorumseal.statements.policy_settings import PolicySettings, products_of
+from quorumseal.terminal.times import duration_text
 
 _LABELS: Final = {
     Action.RELEASE: "Releases",
@@ -26,7 +27,7 @@ _LABELS: Final = {
     Action.HOLD: "Suspension",
 }
 _SETTINGS_IN_ROW: Final = {
-    "Deadline": ("deadline", "calendar", "max_extensions"),
+    "Deadline": ("deadline", "max_extensions"),
     "Emergencies": ("break_glass_per_quarter", "veto_window", "report_within"),
 }
 
@@ -88,11 +89,11 @@ def _default_rule_texts(rule: Rule, config: PolicyConfig) -> Iterable[str]:
     match rule.action:
         case Action.RELEASE:
             requester = "who can include" if rule.requester_counts else "not counting"
-            within = span_text(config.settings.deadline)
+            within = duration_text(config.settings.deadline)
             needs = f"A release of {all_of(rule.products, 'or')} needs {quorum}, {requester} the requester,"
             return [f"{needs} within {within}. Each approver can veto it."]
         case Action.BREAK_GLASS if rule.duration:
-            validity = f"It is valid for {span_text(rule.duration)}, and anyone on the team can veto it."
+            validity = f"It is valid for {duration_text(rule.duration)}, and anyone on the team can veto it."
             return [f"An emergency release needs {quorum}. {validity}"]
         case Action.REVOKE:
             return [f"Withdrawing a bad release needs {quorum}."]

@@ -5,7 +5,7 @@ Lists of signers are never abbreviated, because an attacker could hide a name in
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
-from datetime import datetime, time, timedelta
+from datetime import datetime, time
 from string import Formatter
 from typing import Any, Final
 
@@ -17,14 +17,12 @@ from quorumseal.policy.policy_config import SignerThreshold, administrators_of
 from quorumseal.policy.report_types import PolicyFact
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.stops import LaggingAgent
-from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration
 from quorumseal.statements.policy_settings import EVERYONE, CiAccount, SourceRepository, Target, TrustedCiJob
 from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 
-_WEEKDAYS: Final = BusinessCalendar().days
 _ACTION_NOUNS: Final = {Action.REVOKE: "revocation", Action.BREAK_GLASS: "break-glass release"}
 _TEMPORARY_EFFECTS: Final = {
     Action.BREAK_GLASS: "An emergency release that expires after {} unless it gets the regular approvals.",
@@ -169,21 +167,6 @@ def awaited_text(groups: Iterable[SignerThreshold]) -> str:
     return ", and for ".join(sorted(map(group_text, groups)))
 
 
-def span_text(span: timedelta | BusinessDuration) -> str:
-    """Return a duration such as "3 days" or "3 business days"."""
-    if isinstance(span, timedelta):
-        return duration_text(span)
-    return count_text(span.count, "business day" if span.in_days else "business hour")
-
-
-def calendar_text(calendar: BusinessCalendar) -> str:
-    """Return business hours such as "Mon-Fri 09:00-17:00 UTC", followed by any holidays."""
-    days = "Mon-Fri" if calendar.days == _WEEKDAYS else ", ".join(day[:3].title() for day in calendar.days)
-    holidays = f", except {all_of(calendar.holidays)}" if calendar.holidays else ""
-    text = f"{days} {calendar.starts}-{calendar.ends} {calendar.zone}{holidays}"
-    return visible(text, limit=len(text))
-
-
 def source_text(source: SourceRepository) -> str:
     return f"{source.product} must be built from {source.repository}"
 
@@ -231,7 +214,6 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "products": lambda products: names_text(sorted(products), "or", limit=3),
     "releases": lambda releases: names_text(releases, limit=20),
     "release_count": lambda count: count_text(count, "release"),
-    "order": lambda roles: ", then ".join(roles) or "no fixed order",
     "people": lambda count: count_text(count, "person", "people"),
     "action": lambda action: _ACTION_NOUNS.get(action, str(action)),
     "on_off": lambda is_on: "on" if is_on else "off",
@@ -240,8 +222,7 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "settings_error": lambda problem: describe_settings_error(*problem),
     "time": time_text,
     "expiry": expiry_text,
-    "span": span_text,
-    "calendar": calendar_text,
+    "span": duration_text,
     "fingerprint": fingerprint,
     "key": key_text,
     "former_key": former_key_text,

@@ -49,8 +49,6 @@ CHANGE_TEMPLATES: Final = {
     "shares_added": "The new release key is a threshold key, which needs the key shares of {names:and}.",
     "settings_unreadable": "Change settings that this version of Quorumseal cannot read.",
     "deadline": "Change the approval deadline from {old:span} to {new:span}.",
-    "calendar": "Change the business hours from {old:calendar} to {new:calendar}.",
-    "approval_order": "Change the approval order to {new:order} (previously {old:order}).",
     "max_extensions": "Change the number of deadline extensions per person from {old} to {new}.",
     "veto_window": "Change the veto window for break-glass releases from {old:span} to {new:span}.",
     "report_within": "Change the time allowed for an incident report from {old:span} to {new:span}.",

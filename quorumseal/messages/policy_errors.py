@@ -29,7 +29,6 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "invalid_file": ("{problem:settings_error}", _CORRECT),
     "unknown_name": ("{setting} lists {name}, but the policy has no such {expected}", _SUGGEST),
     "unknown_role_in_rule": ("The rule for {rule:request} uses the role {role}, which no one has", _SUGGEST),
-    "unknown_time_zone": ("calendar.zone is set to the unknown time zone {zone:untrusted}", _CORRECT),
     "person_and_machine": ("{name} is listed under both [people] and [machines]", _CORRECT),
     "reserved_role": ("A role cannot be named {role}, because it would be mistaken for everyone", _CORRECT),
     "duplicate_rule": ("There are {count} {action} rules for {product}, but only one is allowed", _CORRECT),

@@ -8,7 +8,7 @@ from typing import TypeAlias
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.messages import formatting
-from quorumseal.messages.formatting import all_of, ci_text, key_text, rule_text, span_text
+from quorumseal.messages.formatting import all_of, ci_text, key_text, rule_text
 from quorumseal.policy.key_and_release_history import Owners
 from quorumseal.policy.policy_config import offline_keys_of, witnesses_of
 from quorumseal.policy.policy_warnings import irreplaceable_administrators
@@ -21,6 +21,7 @@ from quorumseal.statements.policy_settings import (
     threshold_keys_of,
 )
 from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.times import duration_text
 
 Line: TypeAlias = tuple[str, str]
 """A row of the summary: a label and its text."""
@@ -119,17 +120,12 @@ def _describe_rules(policy: Policy) -> Iterator[Line]:
 def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     for target in settings.targets or ():
         yield "Target", f"{target.name}: {formatting.target_text(target)}"
-    hours, extensions = (
-        formatting.calendar_text(settings.calendar),
-        count_text(settings.max_extensions, "extension"),
-    )
-    yield "Deadline", f"{span_text(settings.deadline)} ({hours}), with up to {extensions}."
-    if settings.approval_order:
-        yield "Approval order", ", then ".join(settings.approval_order)
+    extensions = count_text(settings.max_extensions, "extension")
+    yield "Deadline", f"{duration_text(settings.deadline)}, with up to {extensions}."
     emergencies = (
         f"At most {settings.break_glass_per_quarter:,} per product and quarter. Each waits "
-        f"{span_text(settings.veto_window)} if it can be vetoed, and needs an incident report within "
-        f"{span_text(settings.report_within)}."
+        f"{duration_text(settings.veto_window)} if it can be vetoed, and needs an incident report within "
+        f"{duration_text(settings.report_within)}."
     )
     yield "Emergencies", emergencies
     yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())

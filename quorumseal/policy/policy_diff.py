@@ -270,8 +270,6 @@ def _compare_holders(was: PolicySettings, now: PolicySettings) -> Iterator[Polic
 
 def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
     yield from _changed("deadline", was.deadline, now.deadline)
-    yield from _changed("calendar", was.calendar, now.calendar)
-    yield from _changed("approval_order", was.approval_order, now.approval_order)
     is_shorter = now.veto_window < was.veto_window
     yield from _changed("veto_window", was.veto_window, now.veto_window, weakens=is_shorter)
     for limit in "max_extensions", "report_within", "break_glass_per_quarter":

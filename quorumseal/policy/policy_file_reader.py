@@ -25,14 +25,14 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import check_digest, check_name, truncate_to_milliseconds
-from quorumseal.statements.calendar import BusinessCalendar, read_duration
+from quorumseal.statements.durations import read_duration
 from quorumseal.statements.policy_settings import EVERYONE, REMOVED_LOCATION_KINDS, PolicySettings, Target
 from quorumseal.toml_settings import parse_toml
 
 MAX_POLICY_FILE_BYTES: Final = 1 << 20
 _TOP_LEVEL_KEYS: Final = (
     *("organization", "people", "machines", "without_keys", "rule", "root", "witnesses", "release_key"),
-    *("demo", "expires", "settings", "sources", "jobs", "accounts", "targets", "calendar"),
+    *("demo", "expires", "settings", "sources", "jobs", "accounts", "targets"),
 )
 _RULE_KEYS: Final = "action", "products", "requesters", "requester_counts", "quorum", "checks", "veto"
 _Read = TypeVar("_Read")
@@ -180,7 +180,7 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
         return DEFAULT_TEMPORARY_DURATION if action.is_temporary else None
     if not action.is_temporary:
         raise FormatError(f"{fields.path('duration')}: only break-glass and hold rules can have a duration")
-    duration = _parse(fields, "duration", _read_duration)
+    duration = _parse(fields, "duration", read_duration)
     if not timedelta(0) < duration <= MAX_TEMPORARY_TIME:
         raise fields.invalid_field("duration", f"at most {MAX_TEMPORARY_TIME.days}d")
     return duration
@@ -189,14 +189,12 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
 def _read_settings(document: FieldReader) -> PolicySettings:
     """Convert the settings to their signed JSON form, so that the policy's own parser validates them."""
     fields, signed = _table(document, "settings"), PolicySettings().to_json()
-    for name in ("deadline", "max_extensions", "break_glass_per_quarter", "status_url", "shipped"):
+    for name in ("max_extensions", "break_glass_per_quarter", "status_url", "shipped"):
         if name in fields:
             signed[name] = fields.value(name)
-    if "approval_order" in fields:
-        signed["approval_order"] = [*_parse_all(fields, "approval_order", check_name)]
-    for name in ("veto_window", "report_within"):
+    for name in ("deadline", "veto_window", "report_within"):
         if name in fields:
-            signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
+            signed[f"{name}_seconds"] = int(_parse(fields, name, read_duration).total_seconds())
     sources = _table(document, "sources")
     if products := sorted(_keys(sources)):
         signed["sources"] = [{"product": name, "repository": sources.text(name)} for name in products]
@@ -207,14 +205,7 @@ def _read_settings(document: FieldReader) -> PolicySettings:
     targets = _table(document, "targets")
     if names := sorted(_keys(targets)):
         signed["targets"] = [_read_target(name, targets.object(name)).to_json() for name in names]
-    calendar = _table(document, "calendar")
-    given = {name: calendar.value(name) for name in calendar.names()}
-    calendar = FieldReader({**BusinessCalendar().to_json(), **given}, calendar.where)
-    settings = replace(
-        PolicySettings.read(FieldReader(signed, fields.where)), calendar=BusinessCalendar.read(calendar)
-    )
-    calendar.require_all_read()
-    return settings
+    return PolicySettings.read(FieldReader(signed, fields.where))
 
 
 def _read_jobs(table: FieldReader) -> list[JsonValue]:
@@ -248,13 +239,6 @@ def _read_accounts(table: FieldReader) -> list[JsonValue]:
         for host, people in hosts.items()
         for name in sorted(_keys(people))
     ]
-
-
-def _read_duration(text: str) -> timedelta:
-    span = read_duration(text)
-    if not isinstance(span, timedelta):
-        raise FormatError("business time is not allowed here, so write a duration like 10m, 12h, or 3d")
-    return span
 
 
 def _read_expiry(text: str) -> datetime:

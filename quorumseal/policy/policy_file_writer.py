@@ -12,7 +12,7 @@ from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.policy import ReleaseKey, Rule
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.policy.policy_config import PolicyConfig
-from quorumseal.statements.calendar import write_duration
+from quorumseal.statements.durations import write_duration
 from quorumseal.statements.policy_settings import PolicySettings, Target
 
 _FILE: Final = """\
@@ -65,12 +65,10 @@ threshold = {witness_threshold}
 # create a key and its entry for this file, run "quorumseal release-key create".
 {release_keys}
 # Settings that the coordinator enforces. Write durations like "10m", "12h", or
-# "3d". The deadline can also use business days or hours, like "3bd" or "8bh".
+# "3d". Weekends and holidays count like any other day.
 [settings]
 deadline = {deadline}
 max_extensions = {settings.max_extensions}
-# To ask roles for their approval one after another, list them here in order.
-approval_order = {approval_order}
 # How long an approved break-glass release waits for a possible veto.
 veto_window = {veto_window}
 # How soon after a break-glass release its incident report is due.
@@ -112,11 +110,7 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # manual = false            # If true, wait for "quorumseal publish".
 # break_glass = true        # If false, emergency releases do not go here.
 # tags_start_requests = false  # If true, the monitor ignores new Git tags.
-{targets}
-# The business hours that are used to calculate deadlines. Write the time zone
-# like "Europe/Berlin", and holidays like "2027-01-01".
-[calendar]
-{calendar}"""
+{targets}"""
 _DEMO: Final = "# One person has all the keys of a demo, so verify rejects its releases.\ndemo = true\n"
 
 
@@ -144,7 +138,6 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         release_keys="".join(map(write_release_key, config.release_keys)),
         settings=settings,
         deadline=_toml(write_duration(settings.deadline)),
-        approval_order=_toml(settings.approval_order),
         veto_window=_toml(write_duration(settings.veto_window)),
         report_within=_toml(write_duration(settings.report_within)),
         status_url=_lines([("status_url", settings.status_url)] if settings.status_url else []),
@@ -152,7 +145,6 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
         targets="".join(map(_target_table, settings.targets or ())),
-        calendar=_lines(settings.calendar.to_json().items()),
     )
 
 

@@ -11,7 +11,6 @@ signer is willing to approve. A person who has several roles provides only one o
 
 from collections import Counter
 from collections.abc import Iterable, Set
-from zoneinfo import ZoneInfo
 
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import count_seats, fill_seats
@@ -211,7 +210,6 @@ def _check_names(config: PolicyConfig) -> None:
     roles = {EVERYONE}.union(*config.roles_of.values())
     if ANYBODY in roles:
         raise invalid("reserved_role", role=ANYBODY)
-    _check_known("settings.approval_order", config.settings.approval_order, roles, "role")
     for rule in config.rules:
         if unknown := roles_in(rule) - roles:
             role = min(unknown)
@@ -223,10 +221,6 @@ def _check_names(config: PolicyConfig) -> None:
     for (action, product), count in counts.items():
         if count > 1:
             raise invalid("duplicate_rule", count=count, action=action, product=product)
-    try:
-        ZoneInfo(config.settings.calendar.zone)
-    except (KeyError, ValueError, OSError):
-        raise invalid("unknown_time_zone", zone=config.settings.calendar.zone) from None
 
 
 def _check_known(setting: str, names: Iterable[str], known: Set[str], expected: str) -> None:

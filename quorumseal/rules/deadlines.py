@@ -6,8 +6,8 @@ must approve. It comes from ``--deadline`` or from the policy, and the coordinat
 is the limit to which the deadline can be extended. It is part of the signed format, so witnesses and
 verifiers enforce it too. A hostile coordinator can therefore ignore a deadline, but not an expiry.
 
-1. When a request arrives, ``check_request_in_time`` requires a deadline that is in the future and no later
-   than the expiry.
+1. The requester chooses both limits with ``plan_times``. When the request arrives, ``check_request_in_time``
+   requires a deadline that is in the future and no later than the expiry.
 2. ``check_approval_in_time`` accepts approvals until the deadline. ``check_not_expired`` accepts rejections
    for as long as the request is open, because a break-glass veto window can extend past the deadline.
 3. Before the deadline, the requester or any approver can sign an extension. Every reader of the log must
@@ -30,18 +30,51 @@ from typing import Final
 from quorumseal.errors import require
 from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import Ceremony
-from quorumseal.kernel.policy import Action
+from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.quorum import count_seats
-from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.statements import MAX_OPEN_TIME, Approval
 from quorumseal.kernel.tally import count
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, release_name
 from quorumseal.replay.log_state import LogState
-from quorumseal.replay.receipts import check_deliverable_by
+from quorumseal.replay.receipts import MAX_REQUEST_AGE, check_deliverable_by, published_targets
 from quorumseal.rules.break_glass import find_end_of_veto_window
 from quorumseal.statements.notes import Unreadable
+from quorumseal.statements.policy_settings import PolicySettings
 
 KEEP_EXPIRED_FILES: Final = timedelta(days=7)
 """How long the coordinator keeps the files of an expired request, so that a new request can reuse them."""
+_MIN_MARGIN: Final = timedelta(days=7)
+"""The minimum time that a request's expiry reserves for each extension, and once more for witnesses."""
+
+
+def plan_times(
+    span: timedelta | None,
+    product: str,
+    rule: Rule | None,
+    settings: PolicySettings | Unreadable,
+    *,
+    at: datetime,
+) -> tuple[datetime, datetime]:
+    """Return the deadline and the expiry of a new request.
+
+    A dishonest coordinator can ignore the deadline, but not the expiry. The expiry is therefore set no later
+    than is necessary to leave time for the permitted extensions and for a witness to cosign.
+
+    Args:
+        span: The time until the deadline, or None for the policy's default.
+        product: The product. If it has a publisher, the default deadline leaves time for the delivery.
+        rule: The rule for the request. A break-glass or hold rule limits the expiry to its duration.
+        settings: The settings of the active policy.
+        at: The time at which the request is signed.
+    """
+    latest = at + (rule.duration if rule and rule.duration else MAX_OPEN_TIME)
+    # If the settings are unreadable, only a hold can be requested, and its rule limits its duration.
+    if isinstance(settings, Unreadable):
+        return latest if span is None else at + span, latest
+    limit = min(latest, at + MAX_REQUEST_AGE) if published_targets(settings, product) else latest
+    deadline = min(at + settings.deadline, limit) if span is None else at + span
+    margin = min(settings.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, _MIN_MARGIN)
+    return deadline, min(deadline + margin, latest)
 
 
 def check_request_in_time(ceremony: Ceremony, deadline: datetime, state: LogState, *, at: datetime) -> None:

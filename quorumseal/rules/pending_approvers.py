@@ -24,7 +24,6 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import barred_approvers, escalates, has_link
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.vetoes import rejecters_of
-from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import threshold_keys_of
 
 
@@ -54,11 +53,10 @@ def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
 def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     """Return the signers who are currently invited to approve, for each role in the quorum.
 
-    The policy's approval order can delay a role's invitation, but only for a regular release. If phones would
-    wait for an independent review to which nobody is invited, everyone who could provide that review is
-    invited instead of the phones, even if their role is complete or comes later in the order.
+    If phones would wait for an independent review to which nobody is invited, everyone who could provide
+    that review is invited instead of the phones, even if their role is complete.
     """
-    ceremony, invited = ceremony_state.ceremony, _invited_in_order(ceremony_state, state)
+    ceremony, invited = ceremony_state.ceremony, _awaited_approvers(ceremony_state, state)
     names = {name for in_role in invited.values() for name in in_role}
     phones = names - _signers_with_agents(ceremony, state.blocked)
     if not phones or has_independent_review(ceremony, state.blocked):
@@ -73,24 +71,14 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
     }
 
 
-def _invited_in_order(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
+def _awaited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     seats = tally_of(ceremony_state.ceremony, state.blocked).seats
     awaited = {role_tally.role: () if ceremony_state.ending else role_tally.awaited for role_tally in seats}
     for regular in state.open_ceremonies.values() if has_link(ceremony_state.request) else ():
         if escalates(ceremony_state.request, regular.request):
             barred = barred_approvers(ceremony_state, regular)
             awaited = {role: tuple(sorted({*names} - barred)) for role, names in awaited.items()}
-    if ceremony_state.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
-        # The approval order only delays invitations, so it is safe to invite everybody at once.
-        return awaited
-    approval_order = state.settings.approval_order
-    short_roles = {seat.role for seat in seats if seat.awaited and len(seat.signers) < seat.threshold}
-    first = next(
-        (index for index, role in enumerate(approval_order) if role in short_roles), len(approval_order)
-    )
-    return awaited | {
-        role: () for role in approval_order[first + 1 :] if role in awaited and role != approval_order[first]
-    }
+    return awaited
 
 
 def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:
@@ -98,8 +86,8 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
 
     A passkey approval counts only after enough people have approved with their agents (specification rule
     C6), so signers who have only a passkey are left out until then. The exception is when no invited signer
-    has an agent, because an approval order that starts with passkey users would otherwise wait forever. They
-    are always left out until there is an independent review.
+    has an agent, because nobody would be notified otherwise. They are always left out until there is an
+    independent review.
     """
     policy, rule = ceremony_state.policy, ceremony_state.ceremony.rule
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)

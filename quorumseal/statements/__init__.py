@@ -3,7 +3,7 @@
 
 Signed documents have a ``notes`` field that the kernel ignores. ``notes`` defines that field for statements,
 where it carries a request's deadline, for example. It also defines *declarations*, such as deadline
-extensions and key blocks. ``policy_settings`` defines the same field for policies, and ``calendar`` defines
+extensions and key blocks. ``policy_settings`` defines the same field for policies, and ``durations`` parses
 their durations. If this version cannot read all of a ``notes`` field, it refuses to grant anything that
 depends on the field, but it still accepts rejections and key blocks.
 

@@ -27,7 +27,6 @@ from quorumseal.proofs.strict_json.objects import (
     text_format,
 )
 from quorumseal.proofs.strict_json.values import check_name, check_version
-from quorumseal.statements.calendar import BusinessCalendar, BusinessDuration, Duration
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, files_in, images_in
 from quorumseal.statements.notes import Unreadable, read_notes, require_readable
 
@@ -235,12 +234,9 @@ class PolicySettings(JsonObject):
     """
 
     agents: tuple[AgentKey, ...] = ()
-    calendar: BusinessCalendar = BusinessCalendar()
-    deadline: Duration = BusinessDuration(count=3, in_days=True)
-    """The default time allowed for a request, if the requester does not specify a deadline."""
+    deadline: timedelta = timedelta(days=5)
+    """The time allowed for a request that names no deadline. Five days always include three weekdays."""
     max_extensions: int = 2
-    approval_order: tuple[Name, ...] = ()
-    """The roles that are invited one after another. An early approval still counts."""
     veto_window: timedelta = timedelta(minutes=10)
     """How long the coordinator waits for a veto after a break-glass request has reached its quorum."""
     report_within: timedelta = timedelta(days=3)

@@ -5,6 +5,7 @@ import sys
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from datetime import timedelta
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
@@ -19,7 +20,7 @@ from quorumseal.replay.discards import is_discarded
 from quorumseal.replay.escalation import has_link, is_called_off
 from quorumseal.replay.vetoes import lists_vetoes
 from quorumseal.rules.pending_approvers import count_at_best
-from quorumseal.statements.calendar import Duration, read_duration
+from quorumseal.statements.durations import read_duration
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
@@ -270,11 +271,11 @@ def add_statement_options(parser: ArgumentParser) -> None:
 
 def add_deadline_option(parser: ArgumentParser, about: str) -> None:
     """Add ``--deadline``. The help text consists of ``about``, followed by examples of durations."""
-    about += ", such as 12h, 2d, or 3bd (business days)"
+    about += ", such as 12h or 2d"
     parser.add_argument("--deadline", type=_read_span, metavar="TIME", help=about)
 
 
-def _read_span(text: str) -> Duration:
+def _read_span(text: str) -> timedelta:
     try:
         return read_duration(text)
     except FormatError as error:

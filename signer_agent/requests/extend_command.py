@@ -2,16 +2,15 @@
 """Implements ``quorumseal extend``, which moves the deadline of an open request."""
 
 from argparse import ArgumentParser
+from datetime import timedelta
 from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
-from quorumseal.statements.calendar import Duration
 from quorumseal.statements.notes import Extension
 from quorumseal.statements.policy_settings import require_settings
-from quorumseal.system.business_time import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import (
     StatementOptions,
@@ -28,13 +27,13 @@ is added to the current deadline. A ratification cannot be extended past the
 time at which its break-glass release expires.
 
   quorumseal extend widget@1.0
-  quorumseal extend widget@1.0 --deadline 2bd"""
+  quorumseal extend widget@1.0 --deadline 2d"""
 
 
 class Options(StatementOptions):
     """The options of ``quorumseal extend``."""
 
-    deadline: Duration | None
+    deadline: timedelta | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -48,7 +47,7 @@ def run(options: Options) -> int:
         ceremony = context.choose_group(options.release, options.request)[0]
         context.check_open(ceremony)
         settings = require_settings(context.agent.state.policy)
-        deadline = end_of(options.deadline or settings.deadline, ceremony.deadline, settings)
+        deadline = ceremony.deadline + (options.deadline or settings.deadline)
         until = context.record(options.release).verdict.ratify_by
         if options.deadline is None:
             limits = (

@@ -7,7 +7,7 @@ release record.
 
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
@@ -20,7 +20,6 @@ from quorumseal.messages.formatting import quorum_text
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rpc.artifact_transfer import upload_release
-from quorumseal.statements.calendar import Duration
 from quorumseal.statements.image_file_split import files_in, images_in
 from quorumseal.statements.notes import check_ticket, request_notes, require_readable
 from quorumseal.terminal.formatting import names_text
@@ -61,7 +60,7 @@ _MAX_SHOWN_FILES: Final = 20
 class NewRequestOptions(AgentOptions, ConsentOptions):
     """The options that ``add_request_options`` adds."""
 
-    deadline: Duration | None
+    deadline: timedelta | None
     ticket: str | None
     no_approve: bool
 

@@ -154,7 +154,7 @@ class Quarter:
 @pytest.mark.deep("guides")
 @needs_caddy
 def test_the_organization_of_the_ci_tutorial_gets_through_a_quarter(team: ProcessOrg) -> None:
-    # Deadlines count business days, so the story always starts on a Monday morning.
+    # The story names the days of the week, so it always starts on a Monday morning.
     now = datetime.now(UTC)
     set_clock(team, (now + timedelta(days=7 - now.weekday())).replace(hour=10, minute=0) - now)
     with following_tutorial(team) as acme, acme.deployment.running_caddy():
@@ -205,10 +205,10 @@ def miss_an_extended_deadline(quarter: Quarter) -> None:
     quarter.run("alice", approve, "yes")
     assert "You extended the deadline" in quarter.run("bob", "extend widget@1.2", "yes").text
 
-    quarter.advance_to(3, "Friday")  # The original deadline was on Thursday.
+    quarter.advance_to(4, "Monday")  # The original deadline was on Saturday.
     assert "widget 1.2 is waiting for carol" in quarter.run("bob", approve, "yes").text
 
-    quarter.advance_to(4, "Wednesday")
+    quarter.advance_to(4, "Friday")
     too_late = quarter.run("carol", approve, exit_code=3)
     assert "[ceremony.expired]" in too_late.text
     expired = quarter.run("carol", suggested(too_late, "show"))

@@ -114,7 +114,7 @@ def test_a_product_is_added_and_the_policy_is_changed(team: ProcessOrg) -> None:
     file = team.computer("alice") / "policy.toml"
     team.run("alice", "cancel gadget@1.0 --reason Later --yes")
     guide.run("alice", "quorumseal policy show")
-    file.write_text(file.read_text().replace('deadline = "3bd"', 'deadline = "5bd"'))
+    file.write_text(file.read_text().replace('deadline = "5d"', 'deadline = "7d"'))
     guide.run("alice", "quorumseal policy check")
     guide.run("alice", "quorumseal policy edit policy.toml")
     guide.run("bob", "quorumseal policy sign")

@@ -58,9 +58,6 @@ checks = { security = ["scan"] }
 waivable = ["scan"]
 duration = "2d"
 [settings]
-approval_order = ["engineering", "security"]
-[calendar]
-holidays = [2027-05-01]
 """
 JOINED: Final = ("alice", "bob", "carol", "ci", "dan", "rita")
 

@@ -186,11 +186,7 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         ("  Revoke", f"Requires any 2 people, {anyone}"),
         ("Products", "gadget"),
         ("  Break-glass", break_glass),
-        (
-            "Deadline",
-            "3 business days (Mon-Fri 09:00-17:00 UTC, except 2027-05-01), with up to 2 extensions.",
-        ),
-        ("Approval order", "engineering, then security"),
+        ("Deadline", "5 days, with up to 2 extensions."),
         ("Emergencies", emergencies),
         ("Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'),
         ("Witnesses", witnesses),

@@ -82,11 +82,6 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
     [
         ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys lists zoe"),
         ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] lists zoe"),
-        (
-            'approval_order = ["engineering", "security"]',
-            'approval_order = ["engineering", "legal"]',
-            "approval_order lists legal",
-        ),
     ],
 )
 def test_previewing_the_first_policy_refuses_a_file_with_an_unknown_name(

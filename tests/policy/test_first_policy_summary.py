@@ -16,7 +16,6 @@ from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.policy.proposal_checks import check_first_policy
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal
-from quorumseal.statements.calendar import BusinessCalendar
 from quorumseal.statements.policy_settings import (
     CiAccount,
     PolicySettings,
@@ -53,10 +52,8 @@ PIPELINE = PolicySettings(jobs=(JOB,), accounts=(ACCOUNT,), targets=(TARGET,))
 DIGEST = digest_of(b"other")
 OTHER_SETTINGS: dict[str, list[Any]] = {
     "agents": [()],
-    "calendar": [BusinessCalendar(zone="Pacific/Auckland"), BusinessCalendar(holidays=("2027-06-01",))],
     "deadline": [timedelta(days=3)],
     "max_extensions": [99],
-    "approval_order": [("security",)],
     "veto_window": [timedelta(0), timedelta(minutes=10, seconds=1)],
     "report_within": [timedelta(days=300)],
     "break_glass_per_quarter": [999],
@@ -104,7 +101,7 @@ def test_a_default_policy_takes_five_rows() -> None:
     assert dict(summary(default_proposal(THREE, PolicySettings()))) == {
         "People": "alice (engineering), bob (security), carol (release)",
         "Releases": "A release of widget needs 1 approval each from engineering, release, and security, who "
-        "can include the requester, within 3 business days. Each approver can veto it.",
+        "can include the requester, within 5 days. Each approver can veto it.",
         "Break-glass": "An emergency release needs any 2 people. It is valid for 3 days, and anyone on the "
         "team can veto it.",
         "Withdrawal": "Withdrawing a bad release needs any 2 people.",

@@ -187,11 +187,10 @@ def test_a_root_change_that_cannot_be_displayed_is_marked_as_weakening() -> None
     assert "! Change a part of the root of trust that Quorumseal cannot display." in said
 
 
-def test_the_diff_distinguishes_a_timeout_in_calendar_days_from_business_days() -> None:
-    plain = first_proposal(FILE.replace("[settings]", '[settings]\ndeadline = "5d"')).policy
+def test_the_diff_shows_the_old_and_the_new_deadline() -> None:
+    plain = first_proposal(FILE.replace("[settings]", '[settings]\ndeadline = "36h"')).policy
     (line,) = lines(POLICY, plain)
-    assert "5 days" in line
-    assert "3 business days" in line
+    assert "from 5 days to 36 hours" in line
 
 
 def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> None:

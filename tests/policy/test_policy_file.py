@@ -22,7 +22,7 @@ TOP = 'organization = "acme"'
         ("[root]", '[witnesses]\nmembers = ["ci", "bob"]\nthreshold = 2\n[root]'),
         (
             "[settings]",
-            '[settings]\nveto_window = "0s"\ndeadline = "8bh"\nreport_within = "90m"\nmax_extensions = 0',
+            '[settings]\nveto_window = "0s"\ndeadline = "8h"\nreport_within = "90m"\nmax_extensions = 0',
         ),
         ("[settings]", '[sources]\nwidget = "github.com/acme/widget@refs/tags/v*"\n[settings]'),
         ("pat = []", 'pat = ["on.call", "everyone"]\n"p.t" = []'),
@@ -76,7 +76,6 @@ def test_administrators_default_to_all_people_with_keys() -> None:
         ("checks = { security", "checks = { legal", "rule 3, checks.legal: this role is not in the quorum"),
         ('veto = ["security"]', 'duration = "1d"', "rule 1, duration: only break-glass and hold"),
         ('"2d"', '"15d"', "rule 3, duration: expected at most 14d"),
-        ('"2d"', '"2bd"', "rule 3, duration: business time is not allowed here"),
         ("[settings]", '[settings]\ndeadline = "soon"', "settings.deadline: expected a duration like"),
         ("[settings]", "[settings]\nagents = []", "settings.agents is not a known field"),
         (
@@ -90,8 +89,6 @@ def test_administrators_default_to_all_people_with_keys() -> None:
             "the source of widget must look like",
         ),
         ("[settings]", '[sources]\nother = "github.com/a/b"\n[settings]', "[sources] lists other"),
-        ("[calendar]", '[calendar]\nzones = "UTC"', "calendar.zones is not a known field"),
-        ("[calendar]", '[calendar]\nzone = "Mars/Olympus"', "unknown time zone Mars/Olympus"),
         (TOP, f'{TOP}\nexpires = "next year"', "expires: write a date like"),
         (TOP, f'{TOP}\nexpires = "2027-13-01T00:00+00:00"', "expires: there is no such date"),
         ('ci = ["managers"]', "ci = []\nbob = []", "bob is listed under both [people] and [machines]"),
@@ -140,12 +137,6 @@ def test_the_suggested_policy_for_a_large_team_stays_within_the_witness_limit() 
     assert "64 witnesses" in error_of(
         lambda: read_initial_signers(file.replace("[witnesses]\n", "[witnesses]\n#"))
     )
-
-
-def test_approval_order_is_optional() -> None:
-    without_order = FILE.replace('approval_order = ["engineering", "security"]', "")
-    assert read_policy_config(FILE).settings.approval_order == ("engineering", "security")
-    assert read_policy_config(without_order).settings.approval_order == ()
 
 
 @pytest.mark.parametrize(

@@ -47,8 +47,7 @@ def org() -> InMemoryOrg:
     "changes",
     [
         {"future_setting": True},
-        {"deadline": "3 fortnights"},
-        {"calendar": SIGNED_SETTINGS["calendar"] | {"future_setting": True}},
+        {"deadline_seconds": "3 fortnights"},
         {"agents": [agent | {"future_setting": True} for agent in SIGNED_SETTINGS["agents"]]},
     ],
 )
@@ -172,7 +171,7 @@ def test_a_declaration_with_notes_is_refused_unless_it_is_a_block() -> None:
         (
             PolicySettings().to_json,
             (
-                "agents calendar deadline max_extensions approval_order veto_window_seconds "
+                "agents deadline_seconds max_extensions veto_window_seconds "
                 "report_within_seconds break_glass_per_quarter drill"
             ),
         ),

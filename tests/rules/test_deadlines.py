@@ -1,11 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what happens when a request reaches its deadline or its expiry."""
 
+from datetime import timedelta
+
+import pytest
+
 from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.rules.deadlines import plan_times
 from quorumseal.rules.state_machine import next_timer_at
 from quorumseal.rules.termination import find_end_reason
-from tests.harness.documents import DAY, HOUR, MINUTE, START, approval
-from tests.harness.in_memory_org import ROLES, InMemoryOrg
+from quorumseal.statements.notes import Unreadable
+from quorumseal.statements.policy_settings import PolicySettings
+from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rule
+from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES, ROLES, InMemoryOrg
 from tests.kernel.results import OK, TICK
 from tests.rules.submission_helpers import approves, rejects
 
@@ -52,3 +59,29 @@ def test_an_approval_after_the_logged_timeout_is_refused_as_expired() -> None:
     org.wait(4 * DAY)
     assert org.ceremony_state_of(asked).ending is EndReason.EXPIRED
     assert approves(org, asked, "alice") == "ceremony.expired"
+
+
+@pytest.mark.parametrize(
+    ("span", "action", "deadline", "expires"),
+    [
+        (None, "release", 5 * DAY, 26 * DAY),
+        (HOUR, "release", HOUR, 21 * DAY + HOUR),
+        (10 * DAY, "release", 10 * DAY, 40 * DAY),
+        (60 * DAY, "release", 60 * DAY, 90 * DAY),
+        (None, "hold", 3 * DAY, 3 * DAY),
+    ],
+)
+def test_the_request_expiry_leaves_time_after_the_timeout_for_extensions_and_a_witness(
+    span: timedelta | None, action: str, deadline: timedelta, expires: timedelta
+) -> None:
+    planned = plan_times(span, "widget", rule(action, QUORUM, REQUESTER_ROLES), PolicySettings(), at=START)
+    assert planned == (START + deadline, START + expires)
+
+
+@pytest.mark.parametrize(("span", "deadline"), [(None, 3 * DAY), (HOUR, HOUR)])
+def test_under_unreadable_settings_a_hold_expires_when_its_rule_says(
+    span: timedelta | None, deadline: timedelta
+) -> None:
+    settings = Unreadable(code="policy.unreadable", detail="")
+    planned = plan_times(span, "widget", rule("hold", QUORUM, REQUESTER_ROLES), settings, at=START)
+    assert planned == (START + deadline, START + 3 * DAY)

@@ -3,41 +3,36 @@
 
 import pytest
 
-from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Request
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_page, who_could_only_veto
 from tests.harness.documents import approval, names, need, rejection, rule, signer
 from tests.harness.grpc_org import error_of
-from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, InMemoryOrg
 from tests.harness.key_shares import with_threshold_keys
 
 
-def org_of(engineers: int, approval_order: tuple[str, ...] = ()) -> InMemoryOrg:
+def org_of(engineers: int) -> InMemoryOrg:
     signers = (*POLICY.signers, signer("erin", "engineering"), signer("pia/phone", "product"))
     rules = (rule("release", (need("engineering", engineers), need("product")), REQUESTER_ROLES),)
-    return InMemoryOrg(
-        signers=signers, rules=rules, notes=replace(SETTINGS, approval_order=approval_order).to_json()
-    )
+    return InMemoryOrg(signers=signers, rules=rules)
 
 
 @pytest.mark.parametrize(
-    ("engineers", "approval_order", "approved", "asked"),
+    ("engineers", "approved", "asked"),
     [
-        (1, (), "", "alice bob erin"),
-        (1, (), "alice", "pia"),
-        (3, (), "alice", "bob erin"),
-        (3, (), "alice bob/phone", "erin"),
-        (3, (), "alice bob", "erin pia"),
-        (2, ("product", "engineering"), "", "alice bob erin"),
-        (2, ("product", "engineering"), "alice", "pia"),
+        (1, "", "alice bob erin"),
+        (1, "alice", "pia"),
+        (3, "alice", "bob erin"),
+        (3, "alice bob/phone", "erin"),
+        (3, "alice bob", "erin pia"),
     ],
 )
-def test_passkey_approvers_are_notified_after_enough_agent_approvals_or_when_it_is_their_turn(
-    engineers: int, approval_order: tuple[str, ...], approved: str, asked: str
+def test_passkey_approvers_are_notified_after_enough_agent_approvals(
+    engineers: int, approved: str, asked: str
 ) -> None:
-    org = org_of(engineers, approval_order)
+    org = org_of(engineers)
     ceremony_state = org.ceremony_state_of(org.approve(org.submit_request(), approved))
     assert approvers_to_notify(ceremony_state, org.state) == set(asked.split())
 

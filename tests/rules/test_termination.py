@@ -10,7 +10,7 @@ from quorumseal.rules.pending_approvers import invited_approvers
 from tests.harness.documents import MINUTE, need, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import OK
-from tests.rules.submission_helpers import approves, org_releasing, org_with
+from tests.rules.submission_helpers import approves, org_releasing
 
 ALL = {"quorum": (need("engineering", 2), need("security", 2))}
 
@@ -69,16 +69,11 @@ def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None
     assert org.ceremony_state_of(asked).ending is EndReason.SUPERSEDED
 
 
-def test_roles_are_invited_in_approval_order_but_all_at_once_for_break_glass() -> None:
-    org = org_with(approval_order=("absent", "engineering", "security"))
-    asked, urgent = org.submit_request(), org.submit_request(action="break-glass", version="2")
-    engineers, security = ("alice", "bob"), ("carol", "dan")
+def test_each_role_is_invited_until_it_is_complete_or_the_request_ends() -> None:
+    org = InMemoryOrg()
+    asked, security = org.submit_request(), ("carol", "dan")
     assert invited_approvers(org.ceremony_state_of(asked), org.state) == {
-        "engineering": engineers,
-        "security": (),
-    }
-    assert invited_approvers(org.ceremony_state_of(urgent), org.state) == {
-        "engineering": engineers,
+        "engineering": ("alice", "bob"),
         "security": security,
     }
     org.approve(asked, "alice")

@@ -39,6 +39,7 @@ members = ["alice", "dan", "erin"]
 threshold = 2
 
 [settings]
+deadline = "3d"
 veto_window = "5s"
 
 [[rule]]

@@ -33,7 +33,7 @@ const DECISION_NOTES = optional({
 })
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */
 const SETTINGS = [
-  'accounts', 'agents', 'approval_order', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill',
+  'accounts', 'agents', 'break_glass_per_quarter', 'deadline_seconds', 'drill',
   'discarded', 'jobs', 'max_extensions', 'report_within_seconds', 'seal', 'shipped', 'sources', 'status_url', 'targets', 'threshold_keys',
   'blocks', 'unblocks', 'veto_window_seconds',
 ]

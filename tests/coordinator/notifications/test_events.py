@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests who is notified of what, and when. Working hours are Monday to Friday, 09:00 to 17:00."""
+"""Tests who is notified of what, and when."""
 
 import re
 from datetime import UTC, datetime
 
 import pytest
 
-from quorumseal.channels.notification import reminder_times
+from quorumseal.channels.notification import latest_round
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.statements.calendar import BusinessCalendar
 from quorumseal.statements.notes import Extension, Report
 from tests.coordinator.notifications.harness import EVERYBODY, Notifier
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
@@ -29,7 +28,7 @@ IN_EVERYONE = tuple(replace(member, roles=member.roles | {"everyone"}) for membe
 WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 
-def test_approvers_are_notified_of_a_request_immediately_and_once_even_outside_business_hours() -> None:
+def test_approvers_are_notified_of_a_request_immediately_and_once() -> None:
     org = org_with_findings(at=SATURDAY_NIGHT)
     notifier = Notifier(org)
     org.submit_request()
@@ -97,7 +96,7 @@ def test_with_a_threshold_key_a_passkey_signer_gets_only_one_link_with_which_to_
     assert notifier.dispatch() == {"Reminder: Please review widget 1.0": "carol dan"}
 
 
-def test_all_members_are_notified_of_each_step_of_a_break_glass_release_at_any_hour() -> None:
+def test_all_members_are_notified_of_each_step_of_a_break_glass_release() -> None:
     org = org_with_findings(at=SATURDAY_NIGHT, signers=WITH_PHONE)
     notifier = Notifier(org)
     all_of_them = "alice audit bob carol dan erin rita"
@@ -120,12 +119,12 @@ def test_all_members_are_notified_of_each_step_of_a_break_glass_release_at_any_h
     org.cosign_checkpoint()
     counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
     assert notifier.dispatch() == {counts: all_of_them}
-    assert notifier.dispatch(2 * DAY) == {}
-    assert notifier.dispatch(7 * HOUR) == {
+    assert notifier.dispatch(35 * HOUR) == {}
+    assert notifier.dispatch(2 * HOUR) == {
         f"Reminder: {counts}": all_of_them,
         "Incident report due for the break-glass release of widget 1.0": "alice carol rita",
     }
-    assert notifier.dispatch(DAY) == {
+    assert notifier.dispatch(2 * DAY) == {
         "Do not use widget 1.0: its break-glass approval expired": all_of_them,
         "Incident report overdue for the break-glass release of widget 1.0": "alice audit carol rita",
     }
@@ -190,17 +189,17 @@ def test_all_members_are_notified_when_a_hold_begins_and_ends() -> None:
     assert notifier.dispatch(2 * DAY) == {"The hold on widget 1.0 has ended": EVERYBODY}
 
 
-def test_reminders_before_a_timeout_go_to_needed_approvers_during_business_hours() -> None:
+def test_reminders_before_a_timeout_go_to_needed_approvers() -> None:
     org = org_with_findings(at=SATURDAY_NIGHT)
     notifier = Notifier(org)
     org.approve(org.submit_request(), "alice")
     notifier.dispatch()
-    assert notifier.dispatch(2 * DAY + 6 * HOUR) == {}
-    assert notifier.dispatch(HOUR) == {
+    assert notifier.dispatch(35 * HOUR) == {}
+    assert notifier.dispatch(2 * HOUR) == {
         "Reminder: Please review widget 1.0": "carol dan",
         "Still waiting for approval: the release of widget 1.0": "rita",
     }
-    assert notifier.dispatch(6 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
+    assert notifier.dispatch(34 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
     assert notifier.dispatch(DAY) == {"widget 1.0 expired": "rita"}
     expired = notifier.message("rita").notification
     assert expired.command == "quorumseal request widget@1.0"
@@ -217,21 +216,13 @@ def test_a_timeout_extension_notifies_the_pending_approvers() -> None:
 
 
 @pytest.mark.parametrize(
-    ("start", "end", "calendar", "expected"),
-    [
-        (0, 6, BusinessCalendar(), [3, 4]),
-        (0, 1, BusinessCalendar(), []),
-        (4 * 24, 6 * 24, BusinessCalendar(), [4 * 24 + 6]),  # from Friday to Sunday
-        (0, 56, BusinessCalendar(holidays=("2026-11-24",)), [48, 54]),
-        (0, 56, BusinessCalendar(zone="Asia/Tokyo"), [39, 45]),
-        (4 * 24, 6 * 24, None, [5 * 24, 6 * 24 - 2]),
-    ],
+    ("end", "at", "expected"),
+    [(6, 2, 0), (6, 3, 3), (6, 4, 4), (48, 45, 24), (48, 47, 46), (1, 1, 0), (5, 4, 2.5)],
 )
-def test_reminders_are_due_halfway_to_the_timeout_and_in_the_last_business_hours(
-    start: int, end: int, calendar: BusinessCalendar | None, expected: list[int]
+def test_reminders_are_due_halfway_to_the_timeout_and_two_hours_before_it_but_an_hour_apart(
+    end: int, at: int, expected: float
 ) -> None:
-    times = reminder_times(MONDAY + start * HOUR, MONDAY + end * HOUR, calendar)
-    assert times == [MONDAY + hours * HOUR for hours in expected]
+    assert latest_round(MONDAY, MONDAY + end * HOUR, at=MONDAY + at * HOUR) == MONDAY + expected * HOUR
 
 
 def test_administrators_are_notified_of_proposals_and_all_members_of_policies_and_key_blocks() -> None:
@@ -260,12 +251,12 @@ def test_the_signers_of_a_proposal_are_notified_when_another_policy_makes_it_sta
     assert notifier.dispatch(MINUTE) == {}
 
 
-def test_administrators_are_warned_during_business_hours_that_the_policy_will_expire() -> None:
+def test_administrators_are_warned_that_the_policy_will_expire() -> None:
     org = org_with_findings(at=MONDAY, expires=MONDAY + 65 * DAY)
     notifier = Notifier(org)
     expires = "The policy of acme expires on 27 Jan 2027"
-    assert notifier.dispatch(5 * DAY + HOUR) == {}
-    assert notifier.dispatch(2 * DAY) == {expires: "alice bob carol"}
+    assert notifier.dispatch(4 * DAY) == {}
+    assert notifier.dispatch(3 * DAY) == {expires: "alice bob carol"}
     assert notifier.dispatch(51 * DAY) == {f"Reminder: {expires}": "alice bob carol"}
     assert notifier.dispatch(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
 

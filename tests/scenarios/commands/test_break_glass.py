@@ -45,7 +45,7 @@ def test_a_break_glass_release_is_published_unless_vetoed_and_expires_unless_rat
 
     lapsed = team.verify("1.1", "--allow-break-glass")  # This uses only the earlier downloads.
     assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
-    # The regular request's deadline counts business days, so "wait" may still have a request to wait for.
+    # The regular request's deadline is later, so "wait" still has a request to wait for.
     waited = team.run("alice", "wait widget@1.1 --timeout 0", exit_code=4)
     assert "its break-glass approval expired" in waited.text
     again = f"break-glass widget@1.2 {team.build('1.2')} --reason 'Logins fail again.' --yes"

@@ -32,9 +32,9 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     assert (difference["about"], difference["weakens"]) == ("release", True)
     assert team.run("alice", "policy edit policy.toml", exit_code=2).code == "usage.no_terminal"
 
-    team.environment = {"VISUAL": "sed -i s/3bd/soon/"}
+    team.environment = {"VISUAL": "sed -i s/5d/soon/"}
     assert "Your edits are saved" in team.run("bob", "policy edit --yes", exit_code=3).text
-    team.environment = {"VISUAL": "sed -i s/3bd/5bd/"}
+    team.environment = {"VISUAL": "sed -i s/5d/7d/"}
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
     team.run("alice", "policy edit policy.toml --yes")
@@ -47,7 +47,7 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     signed = team.run("carol", f"policy sign {longer} --yes").text
     assert "interrupts these open requests: widget@1.0" in signed
     shown = team.run("alice", "policy show --json").json
-    assert ('deadline = "5bd"' in shown["toml"], shown["proposals"]) == (True, [])
+    assert ('deadline = "7d"' in shown["toml"], shown["proposals"]) == (True, [])
 
 
 def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> None:

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A request command creates exactly one request, even if the requester runs it several times."""
 
-from datetime import UTC, datetime, timedelta
-
 import pytest
 
 from quorumseal.errors import QuorumsealError
@@ -10,10 +8,7 @@ from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.statement_checks import read_statement
-from quorumseal.statements.calendar import BusinessCalendar, read_duration
 from quorumseal.statements.notes import Extension, Report
-from quorumseal.statements.policy_settings import PolicySettings
-from quorumseal.system.business_time import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
@@ -182,7 +177,7 @@ def test_an_approver_extends_by_the_deadline_of_the_policy_but_not_past_the_expi
     request = people.org.submit_request("alice", expires=people.org.now + 14 * DAY)
     deadline = people.ceremony_states()[0].deadline
     people.run("bob", "extend widget@1.0 --yes")
-    assert deadline + 3 * DAY <= people.ceremony_states()[0].deadline <= deadline + 6 * DAY
+    assert people.ceremony_states()[0].deadline == deadline + 5 * DAY
     people.org.declare(Extension, "dan", request=request.digest, deadline=request.expires - DAY)
     people.run("bob", "extend widget@1.0 --yes")
     assert people.ceremony_states()[0].deadline == request.expires
@@ -197,33 +192,6 @@ def test_report_applies_to_the_break_glass_request_even_while_its_ratification_i
     for _ in range(2):
         people.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
     assert [len(ceremony_state.declarations(Report)) for ceremony_state in people.ceremony_states()] == [1, 0]
-
-
-FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
-
-
-@pytest.mark.parametrize(
-    ("span", "action", "deadline", "expires"),
-    [
-        (None, "release", timedelta(days=5, hours=6), timedelta(days=26, hours=6)),
-        ("1h", "release", timedelta(hours=1), timedelta(days=21, hours=1)),
-        ("10d", "release", 10 * DAY, 40 * DAY),
-        ("60d", "release", 60 * DAY, 90 * DAY),
-        (None, "hold", 3 * DAY, 3 * DAY),
-    ],
-)
-def test_the_request_expiry_leaves_time_after_the_timeout_for_extensions_and_a_witness(
-    span: str | None, action: str, deadline: timedelta, expires: timedelta
-) -> None:
-    settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
-    planned = plan_times(
-        read_duration(span) if span else None,
-        "widget",
-        rule(action, QUORUM, REQUESTER_ROLES),
-        settings,
-        at=FRIDAY,
-    )
-    assert planned == (FRIDAY + deadline, FRIDAY + expires)
 
 
 @COUNTS
