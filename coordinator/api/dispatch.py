@@ -25,12 +25,15 @@ from coordinator.api.callers import (
     AuthFailureThrottle,
     CallerUsage,
     ConcurrencySlot,
-    address_of,
-    network_of,
 )
 from coordinator.api.connections import ConnectionLimiter
 from coordinator.api.servicer import CoordinatorServicer
-from coordinator.api.standard_services import HEALTH_SERVICE, REFLECTION, REFLECTION_SERVICES, HealthReporter
+from coordinator.api.standard_services import (
+    HEALTH_SERVICE,
+    REFLECTION,
+    REFLECTION_SERVICES,
+    write_health_response,
+)
 from coordinator.api.statuses import message_of, status_of
 from coordinator.membership.members import Caller
 from coordinator.process.limits import MIB, CpuBudget, Limits
@@ -74,7 +77,6 @@ class CallDispatcher:
         )
         self._throttle = AuthFailureThrottle(limits.auth_failure_seconds)
         self._unauthenticated_budget = CpuBudget()
-        self._health = HealthReporter(authenticator.is_serving, limits)
         self._tasks: set[asyncio.Task[Any] | None] = set()
         self._delayed: set[asyncio.Task[None]] = set()
         self._closing = False
@@ -87,16 +89,14 @@ class CallDispatcher:
         reflection = {_REFLECTION: _stream(partial(self._serve, _REFLECTION, respond=self._reflect))}
         services = {
             SERVICE: {method.name: self._handler(method, servicer) for method in methods},
-            HEALTH_SERVICE: {
-                name: _stream(partial(self._report_health, name)) for name in ("Check", "Watch")
-            },
+            HEALTH_SERVICE: {"Check": _stream(self._report_health)},
             **dict.fromkeys(REFLECTION_SERVICES, reflection),
         }
         return [grpc.method_handlers_generic_handler(name, handlers) for name, handlers in services.items()]
 
     def close(self) -> None:
         """Reject new RPCs, and stop delaying the RPCs that are being throttled."""
-        self._closing = self._health.is_closed = True
+        self._closing = True
         for delay in self._delayed:
             delay.cancel()
 
@@ -134,17 +134,11 @@ class CallDispatcher:
                 slot.budget.charge(response.ByteSize() * _BYTE_COST)
                 await context.write(response.SerializeToString())
 
-    async def _report_health(self, method: str, context: _Context) -> None:
-        network = network_of(address_of(context.peer()))
-        if method == "Watch" and not self._health.has_room(network):
-            await self._delay(partial(self._delay_unauthenticated, context.peer()))
-            await _abort(context, QuorumsealError("coordinator.busy"))
+    async def _report_health(self, context: _Context) -> None:
+        is_serving = self._authenticator.is_serving() and not self._closing
         try:
             async with asyncio.timeout(self._limits.call_seconds):
-                if method == "Watch":
-                    await self._health.watch(network, context.write)
-                else:
-                    await context.write(self._health.status())
+                await context.write(write_health_response(is_serving=is_serving))
         except (TimeoutError, grpc.aio.InternalError):
             await _abort(context, QuorumsealError("coordinator.busy"))
 

@@ -15,9 +15,7 @@ from grpc_reflection.v1alpha.reflection_pb2 import ServerReflectionRequest, Serv
 
 from coordinator.api.standard_services import (
     HEALTH_SERVICE,
-    MAX_WATCHES_PER_NETWORK,
     REFLECTION_SERVICES,
-    HealthReporter,
 )
 from coordinator.process.limits import Limits
 from quorumseal.rpc.protobuf_conversion import SERVICE
@@ -57,29 +55,20 @@ def ask(**fields: Any) -> bytes:
 
 
 @pytest.mark.slow
-def test_anyone_can_check_and_watch_whether_the_coordinator_is_serving(grpc_org: GrpcOrg) -> None:
+def test_anyone_can_check_whether_the_coordinator_is_serving(grpc_org: GrpcOrg) -> None:
     health = health_of(grpc_org)
-    changes = health.Watch(HealthCheckRequest(service=SERVICE))
-    assert health.Check(HealthCheckRequest()) == next(changes) == HealthCheckResponse(status=SERVING)
+    assert health.Check(HealthCheckRequest()) == HealthCheckResponse(status=SERVING)
     grpc_org.writer.close()
-    assert health.Check(HealthCheckRequest()) == next(changes) == HealthCheckResponse(status=NOT_SERVING)
+    assert health.Check(HealthCheckRequest()) == HealthCheckResponse(status=NOT_SERVING)
 
 
 @pytest.mark.slow
 def test_a_standby_is_not_serving_until_it_takes_over(postgresql_url: str) -> None:
     with GrpcOrg(postgresql_url) as active, GrpcOrg(postgresql_url, founded=False) as standby:
-        changes = health_of(standby).Watch(HealthCheckRequest())
-        assert next(changes).status == NOT_SERVING
+        health = health_of(standby)
+        assert health.Check(HealthCheckRequest()).status == NOT_SERVING
         active.close()
-        assert next(changes).status == SERVING
-
-
-@pytest.mark.slow
-def test_a_watcher_is_told_when_the_coordinator_stops(grpc_org: GrpcOrg) -> None:
-    changes = health_of(grpc_org).Watch(HealthCheckRequest())
-    assert next(changes).status == SERVING
-    grpc_org.api.close()
-    assert [change.status for change in changes] == [NOT_SERVING]
+        eventually(lambda: health.Check(HealthCheckRequest()).status == SERVING)
 
 
 def test_a_health_check_does_not_wait_for_an_unauthenticated_callers_message(grpc_org: GrpcOrg) -> None:
@@ -87,40 +76,8 @@ def test_a_health_check_does_not_wait_for_an_unauthenticated_callers_message(grp
     assert HealthCheckResponse.FromString(call(silence(grpc_org), timeout=60)).status == SERVING
 
 
-def test_a_watch_ends_at_the_time_limit_for_calls(tmp_path: Path) -> None:
-    with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as grpc_org:
-        changes = health_of(grpc_org).Watch(HealthCheckRequest())
-        with pytest.raises(grpc.RpcError):
-            list(changes)
-        assert changes.code() is grpc.StatusCode.UNAVAILABLE
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("calls", "allowed"), [(32, 2), (Limits().calls, MAX_WATCHES_PER_NETWORK)])
-def test_health_watchers_over_the_limit_are_throttled_like_other_unauthenticated_callers(
-    tmp_path: Path, calls: int, allowed: int
-) -> None:
-    with GrpcOrg(str(tmp_path / "database"), calls=calls, auth_failure_seconds=600) as grpc_org:
-        watches = [health_of(grpc_org).Watch(HealthCheckRequest()) for _ in range(allowed)]
-        assert {next(watch).status for watch in watches} == {SERVING}
-        extra = health_of(grpc_org).Watch(HealthCheckRequest())
-        eventually(lambda: grpc_org.api._dispatcher._delayed)
-        assert not extra.done()
-        assert call_raw_rpc(grpc_org, "GetPolicy", b"")
-        health: HealthReporter = grpc_org.api._dispatcher._health
-        assert health.has_room("192.0.2.7") is (allowed == MAX_WATCHES_PER_NETWORK)
-        for watch in watches:
-            watch.cancel()
-        eventually(lambda: not health._calls)
-
-
-@pytest.mark.slow
-def test_strangers_who_use_up_the_limit_on_watchers_cannot_make_a_probe_fail(tmp_path: Path) -> None:
-    with GrpcOrg(str(tmp_path / "database"), calls=32) as grpc_org:
-        watches = [health_of(grpc_org).Watch(HealthCheckRequest()) for _ in range(2)]
-        assert {next(watch).status for watch in watches} == {SERVING}
-        assert health_of(grpc_org).Check(HealthCheckRequest()).status == SERVING
-        assert health_of(grpc_org).Watch(HealthCheckRequest()).code() is grpc.StatusCode.UNAVAILABLE
+def test_a_stranger_cannot_hold_a_health_stream_open(grpc_org: GrpcOrg) -> None:
+    assert health_of(grpc_org).Watch(HealthCheckRequest()).code() is grpc.StatusCode.UNIMPLEMENTED
 
 
 @pytest.mark.parametrize("service", REFLECTION_SERVICES)
