@@ -2,7 +2,6 @@
 """Configures, starts, and stops the gRPC server, which serves all callers from one event loop thread."""
 
 import asyncio
-import socket
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -117,24 +116,12 @@ class ApiServer:
         try:
             return server.add_secure_port(self._listen, credentials)
         except RuntimeError:  # gRPC does not say why binding failed.
-            if _is_port_in_use(self._listen):
-                reason = f"Another program is already listening on {visible(self._listen)}"
-                next_step = (
-                    "If that program is not this coordinator, change the listen setting in coordinator.toml."
-                )
-            else:
-                reason = f"The coordinator cannot listen on {visible(self._listen)} with its certificate"
-                next_step = "Check the listen, tls_certificate, and tls_key settings in coordinator.toml."
+            reason = f"The coordinator cannot listen on {visible(self._listen)}"
+            next_step = (
+                "Check whether another program already uses that port. If none does, check the listen, "
+                "tls_certificate, and tls_key settings in coordinator.toml."
+            )
             raise UserFacingError("settings.unusable", reason, next_step, cause="listen") from None
-
-
-def _is_port_in_use(listen: str) -> bool:
-    host, _, port = listen.rpartition(":")
-    try:
-        with socket.create_connection((host.strip("[]"), int(port)), timeout=1):
-            return True
-    except (OSError, ValueError, OverflowError):
-        return False
 
 
 def _configuration(certificate: bytes, key: bytes) -> grpc.ServerCertificateConfiguration:

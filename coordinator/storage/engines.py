@@ -23,7 +23,7 @@ from sqlalchemy.exc import ArgumentError, InterfaceError, OperationalError, SQLA
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from coordinator.storage.errors import RESTORE, CannotWriteError, StorageFailedError
-from coordinator.storage.postgresql import WRITE_MUTEX, WRITE_TIMEOUTS, PostgresConnections, find_lock_error
+from coordinator.storage.postgresql import WRITE_MUTEX, WRITE_TIMEOUTS, PostgresConnections
 from coordinator.storage.private_files import open_private_file
 from coordinator.storage.sqlite import sqlite_engine
 from coordinator.storage.tables import check_upgradable
@@ -112,7 +112,8 @@ class Engines:
             reason = str(original or error).partition("\n")[0]
             sqlstate = getattr(original, "sqlstate", None)
             if sqlstate == _LOCK_TIMEOUT:
-                raise self._find_lock() from error
+                next_step = "Try again. If the error persists, end the old transaction in pg_stat_activity."
+                raise CannotWriteError("another PostgreSQL session has locked the log", next_step) from error
             if isinstance(error, _UNAVAILABLE) or sqlstate == _READ_ONLY:
                 raise CannotWriteError(reason) from error
             next_step, command = "Check the database's log for details.", ""
@@ -121,16 +122,6 @@ class Engines:
             raise StorageFailedError(
                 "coordinator.storage", f"the database reported an error: {reason}", next_step, command=command
             ) from error
-
-    def _find_lock(self) -> CannotWriteError:
-        """Return an error that identifies the session that has locked the log, and says how to end it."""
-        with suppress(SQLAlchemyError), self._reads.begin() as connection:
-            if error := find_lock_error(connection):
-                return error
-        return CannotWriteError(
-            "another session has locked the log",
-            "Try again. If the error persists, look for an old transaction in PostgreSQL's pg_stat_activity.",
-        )
 
 
 def read_url(database: str) -> URL:

@@ -23,7 +23,7 @@ from weakref import WeakSet
 from sqlalchemy import Connection, Engine, create_engine, delete, event, func, insert, select
 from sqlalchemy.engine import URL
 
-from coordinator.storage.errors import CannotWriteError, StorageFailedError
+from coordinator.storage.errors import StorageFailedError
 from coordinator.storage.tables import papers
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
@@ -181,12 +181,6 @@ _END_SILENT_TRANSACTIONS: Final = f"""
     WHERE datname = current_database() AND usename = current_user AND xact_start IS NOT NULL
     AND wait_event IN ('ClientRead', 'ClientWrite')
     AND state_change < clock_timestamp() - interval '{MAX_SILENCE_SECONDS} s'"""  # noqa: S608 - constants
-_LOCK_HOLDER: Final = f"""
-    SELECT pid, application_name, xact_start FROM pg_locks JOIN pg_stat_activity USING (pid)
-    WHERE datname = current_database() AND granted
-    AND (mode <> 'AccessShareLock' OR xact_start < now() - interval '{WRITE_TIMEOUTS["lock_timeout"]} s')
-    AND (relation = 'head'::regclass OR objid = {WRITE_MUTEX & 0xFFFFFFFF}::oid)
-    ORDER BY mode = 'AccessShareLock', xact_start LIMIT 1"""  # noqa: S608 - constants
 
 
 class RunningCoordinator(Frozen, kw_only=False):
@@ -235,19 +229,6 @@ def end_abandoned_reads(connection: Connection) -> None:
     """
     is_abandoned = f"application_name = '{_APPLICATION}' AND NOT {_holds(WRITER_LOCK)}"
     connection.exec_driver_sql(f"{_END_SILENT_TRANSACTIONS} AND {is_abandoned}")
-
-
-def find_lock_error(connection: Connection) -> CannotWriteError | None:
-    """Return an error that names the session that most likely blocks a change to the log, or None.
-
-    A long read counts only if no session is writing, because it blocks only a restore or a migration.
-    """
-    if (row := connection.exec_driver_sql(_LOCK_HOLDER).first()) is None:
-        return None
-    pid, program, began = row
-    since = f" since {began:%H:%M:%S %Z}" if began else ""  # PostgreSQL hides the time from other users.
-    reason = f"session {pid} ({program or 'an unnamed program'}) has locked the log{since}"
-    return CannotWriteError(reason, f"To end that session, run this SQL: SELECT pg_terminate_backend({pid})")
 
 
 def read_clock(connection: Connection) -> datetime:

@@ -57,7 +57,7 @@ def test_the_server_refuses_a_port_in_use_and_serves_a_renewed_certificate(grpc_
             tls=lambda: (shown[0].certificate, shown[0].key),
         )
 
-    assert "Another program is already listening" in str(error_of(server(grpc_org.address).start))
+    assert f"cannot listen on {grpc_org.address}" in str(error_of(server(grpc_org.address).start))
     with closing(server("127.0.0.1:0")) as api:
         address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
         with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:

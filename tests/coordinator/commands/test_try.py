@@ -116,7 +116,7 @@ def test_a_taken_port_ends_the_demo_with_its_cause_and_leaves_no_files(
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     with ExitStack() as sockets:
         text = run_operator_command("try --yes", exit_code=3).text
-    assert "Another program is already listening" in text
+    assert "another program already uses that port" in text
     assert "The demo ended early" in text
     assert [*tmp_path.iterdir()] == []
 

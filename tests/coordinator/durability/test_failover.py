@@ -460,14 +460,14 @@ def test_a_backup_ends_and_is_recorded_while_the_synchronous_replica_is_down(clu
         assert find_last_backup(transaction) is not None
 
 
-def test_a_lock_that_another_database_user_holds_is_an_error_that_names_its_session(cluster: Cluster) -> None:
+def test_a_lock_that_another_database_user_holds_is_an_error(cluster: Cluster) -> None:
     cluster.query("CREATE USER limited; CREATE USER other; GRANT CREATE ON SCHEMA public TO limited")
     with (
         closing(Storage(cluster.url.replace("quorumseal@", "limited@"), "acme", create=True)) as storage,
         psycopg.connect(cluster.url.replace("quorumseal@", "other@")) as other,
     ):
         other.execute("SELECT pg_advisory_xact_lock(%s)", [WRITE_MUTEX])
-        with pytest.raises(CannotWriteError, match=f"session {other.info.backend_pid} "):
+        with pytest.raises(CannotWriteError, match="session has locked the log"):
             storage.engines.check_free_space()
 
 

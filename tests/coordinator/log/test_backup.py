@@ -67,7 +67,7 @@ def test_a_backup_can_be_restored_into_postgresql(
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_restore_ends_the_read_of_a_lost_coordinator_and_names_the_read_of_another_program(
+def test_a_restore_ends_the_read_of_a_lost_coordinator_but_not_the_read_of_another_program(
     db_org: DatabaseOrg, backup: Path, postgresql_url: str
 ) -> None:
     restore_backup(postgresql_url, backup, "acme")
@@ -76,10 +76,10 @@ def test_a_restore_ends_the_read_of_a_lost_coordinator_and_names_the_read_of_ano
         refuses("coordinator.cannot_write", "terminating connection"),
         lost.reading() as abandoned,
     ):
-        with psycopg.connect(postgresql_url, application_name="report") as other:
+        with psycopg.connect(postgresql_url) as other:
             other.execute("SELECT FROM head")
             time.sleep(MAX_SILENCE_SECONDS)
-            with refuses("coordinator.cannot_write", rf"session {other.info.backend_pid} \(report\)"):
+            with refuses("coordinator.cannot_write", "session has locked the log"):
                 restore_backup(postgresql_url, backup, "acme")
         assert restore_backup(postgresql_url, backup, "acme")[0] == db_org.head
         load_head(abandoned)

@@ -108,11 +108,11 @@ def test_a_standby_takes_over_from_a_frozen_writer_even_without_a_database_timeo
 
 
 @on_postgresql
-def test_a_session_that_locks_the_log_is_named(db_org: DatabaseOrg) -> None:
+def test_a_session_that_locks_the_log_is_an_obstacle_until_it_ends(db_org: DatabaseOrg) -> None:
     with db_org.writer.storage.engines.writing() as connection:
         connection.exec_driver_sql("SET idle_in_transaction_session_timeout = 0; LOCK TABLE head")
         (obstacle,) = eventually(db_org.writer.obstacles)
-        assert "pg_terminate_backend" in obstacle.next_step
+        assert "pg_stat_activity" in obstacle.next_step
     eventually(lambda: not db_org.writer.obstacles())
     db_org.release()
 
