@@ -27,7 +27,7 @@ from coordinator.server.settings import (
     read_settings,
 )
 from coordinator.storage.engines import file_of
-from coordinator.storage.postgresql import count_replicas, has_serving_coordinator, is_synchronous
+from coordinator.storage.postgresql import count_replicas, is_synchronous
 from coordinator.storage.restore_detection import find_timeline
 from coordinator.storage.storage import Storage
 from quorumseal.cli.doctor_results import (
@@ -118,9 +118,7 @@ def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[
 def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[DiagnosticResult]:
     """Check, on behalf of a standby, that another coordinator is active and is allowed to write."""
     with settings.open_database() as storage:
-        with storage.engines.reading() as connection:
-            is_served = storage.engines.postgresql and has_serving_coordinator(connection)
-        if not is_served:
+        if not any(coordinator.writes for coordinator in storage.coordinators()):
             yield failed_check(
                 "No coordinator is active",
                 "If a failover is in progress, try again in a few seconds. Otherwise, read this "

@@ -55,8 +55,6 @@ _COUNT_REPLICAS: Final = f"""
     WHERE sync_state IS DISTINCT FROM 'async' OR NOT ({_IS_SYNCHRONOUS})"""  # noqa: S608 - constants
 WRITER_LOCK: Final = int.from_bytes(b"writer")
 """The lock that the active coordinator holds in a long-lived transaction (see ``writer_lock``)."""
-SERVING_LOCK: Final = int.from_bytes(b"serving")
-"""The lock that the active coordinator adds once it has loaded the log. The doctor command checks for it."""
 FOLLOWER_LOCK: Final = int.from_bytes(b"follows")
 """The lock that a standby holds while it reads the log head."""
 WRITE_MUTEX: Final = int.from_bytes(b"quorums")
@@ -199,11 +197,6 @@ def is_lock_held(connection: Connection, lock: int) -> bool:
     """Return whether any session holds this advisory lock, without trying to take it."""
     holders = f"SELECT FROM pg_stat_activity WHERE datname = current_database() AND {_holds(lock)}"
     return connection.exec_driver_sql(holders).first() is not None
-
-
-def has_serving_coordinator(connection: Connection) -> bool:
-    """Return whether some coordinator has loaded the log and is active."""
-    return is_lock_held(connection, SERVING_LOCK)
 
 
 def has_other_coordinator(connection: Connection) -> bool:

@@ -36,7 +36,6 @@ from coordinator.storage.errors import CannotWriteError, StandbyError
 from coordinator.storage.postgresql import (
     FOLLOWER_LOCK,
     PROGRAM_NAME,
-    SERVING_LOCK,
     WRITE_MUTEX,
     WRITE_TIMEOUTS,
     WRITER_LOCK,
@@ -86,9 +85,6 @@ class SqliteWriterLock:
     def begin_as_standby(self) -> AbstractContextManager[Connection]:
         """Begin a transaction. This is never needed, because ``try_lock`` either succeeds or raises."""
         return self._engines.writing()
-
-    def announce_serving(self) -> None:
-        """Do nothing, because no other coordinator can use the same SQLite database."""
 
     def yield_to_healthier_standby(self, *, has_key: bool) -> None:
         """Do nothing, because SQLite has no server clock to compare with and no standby to yield to."""
@@ -194,11 +190,6 @@ class PostgresWriterLock:
             # would add another such session every few seconds, until the server runs out of connections.
             connection.execute(select(func.pg_advisory_xact_lock(FOLLOWER_LOCK)))
             yield connection
-
-    def announce_serving(self) -> None:
-        """Take ``SERVING_LOCK``, which shows other processes that this coordinator has loaded the log."""
-        with self._engines.translating_errors(), self._renewing() as connection:
-            connection.execute(select(func.pg_advisory_xact_lock_shared(SERVING_LOCK)))
 
     def yield_to_healthier_standby(self, *, has_key: bool) -> None:
         """Release the lock if this coordinator has no log key or a wrong clock, and a standby is healthy."""
