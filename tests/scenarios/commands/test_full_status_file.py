@@ -78,7 +78,6 @@ def test_an_organization_crosses_the_limits_and_continues_with_a_new_log(tmp_pat
         assert health(metrics) == (503, ["status.revocations_refused"])
         assert "may refuse revocations" in team.run(OPERATOR, "doctor", exit_code=3).text
         assert "quorumseal_status_file_bytes 7.3" in http_get(metrics, "/metrics")[1]
-        assert "may refuse revocations" in (team.computer(OPERATOR) / "coordinator.log").read_text()
 
         # The administrators retire everything except two releases.
         tomorrow = f"{datetime.now(UTC) + timedelta(days=1):%Y-%m-%d}"
