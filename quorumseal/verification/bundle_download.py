@@ -5,22 +5,15 @@ The server is not trusted. The consumer must name the product and the version, a
 the server cannot answer with the bundle of an older release.
 """
 
-import re
-from collections.abc import Iterator, Sequence
-from typing import Final
+from collections.abc import Iterator
 from urllib.parse import quote, urlsplit
 
 from quorumseal.errors import UserFacingError
-from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from quorumseal.verification.bundle_discovery import SUFFIX
 from quorumseal.verification.result import VerifyOptions
 from quorumseal.verification.trust_context import FETCH_SECONDS, TrustContext
-
-_VERSION_IN_NAME: Final = (
-    r"(?a)[-_]v?(\d+(?:\.\d+)+(?:[-.]?(?:a|b|rc|alpha|beta|dev|post)\.?\d+)*)(?![a-z\d])"
-)
 
 
 def fetch_bundles(context: TrustContext, options: VerifyOptions) -> Iterator[tuple[str, bytes]]:
@@ -54,12 +47,13 @@ def fetch_bundles(context: TrustContext, options: VerifyOptions) -> Iterator[tup
         raise UserFacingError("bundle.missing", reason, next_step)
 
 
-def missing_bundle_error(
-    files: Sequence[ArtifactFile], context: TrustContext, options: VerifyOptions
-) -> UserFacingError:
-    """Return the error for files that have no bundle next to them, with a command that fetches the bundle."""
+def missing_bundle_error(context: TrustContext, options: VerifyOptions) -> UserFacingError:
+    """Return the error for files that have no bundle next to them, with a command that fetches the bundle.
+
+    The release is not guessed from the file names, because a mirror can choose them.
+    """
     reason = "no bundle for it was found in the same directory"
-    product, version = _guess_release(files, context, options)
+    product, version = options.product or "PRODUCT", options.version or "VERSION"
     if not options.typed or context.trust.status_url is None:
         next_step = (
             f"Download the bundle ({visible(f'{product}@{version}')}{SUFFIX}) from "
@@ -71,25 +65,7 @@ def missing_bundle_error(
     added += [] if options.version else ["--version", version]
     end = options.typed.index("--") if "--" in options.typed else len(options.typed)
     words = ("quorumseal", *options.typed[:end], *added, "--fetch", *options.typed[end:])
-    next_step = "Check that this command names the release that you want, and run it to download the bundle:"
+    next_step = "To download the bundle, run:"
     if unknown := [word for word in added if word in ("PRODUCT", "VERSION")]:
         next_step = f"To download the bundle, replace {' and '.join(unknown)} in this command, and run it:"
     return UserFacingError("bundle.missing", reason, next_step, command=" ".join(map(shell_quote, words)))
-
-
-def _guess_release(
-    files: Sequence[ArtifactFile], context: TrustContext, options: VerifyOptions
-) -> tuple[str, str]:
-    """Return the product and the version that the consumer probably means, or else placeholders.
-
-    A mirror can choose the file names, so the result is only shown to the consumer, and is never verified.
-    """
-    names = [file.path.rpartition("/")[2] for file in files]
-    rules = context.status.policy.rules if context.status else ()
-    products = {product for rule in rules for product in rule.products}
-    if len(products) != 1:
-        first = names[0].lower().replace("_", "-")
-        products = {product for product in products if first.startswith(product.replace("_", "-"))}
-    versions = (found[1] for name in names if (found := re.search(_VERSION_IN_NAME, name)))
-    product = options.product or max(products, key=len, default="PRODUCT")
-    return product, options.version or next(versions, "VERSION")

@@ -38,17 +38,18 @@ def test_a_bundle_is_downloaded_only_by_the_command_that_the_error_suggests(down
         missing = downloads.verify(name)
         assert (missing.exit, requested) == (3, ["/acme/status.json?key=secret"])
         command = missing.err.splitlines()[-1].strip()
-        assert command.endswith(" --product widget --version 2.0rc1 --fetch")
+        assert command.endswith(" --product PRODUCT --version VERSION --fetch")
+        command = command.replace("PRODUCT", "widget").replace("VERSION", "2.0rc1")
         assert run(downloads.directory, *shlex.split(command)[1:]).out.startswith("✓ Verified")
         assert requested[2:] == ["/acme/widget@2.0rc1.quorumseal.json?key=secret"]
-        assert "replace VERSION in this command" in downloads.verify().text
+        assert "replace VERSION in this command" in downloads.verify(f"{name} --product widget").text
 
 
 @pytest.mark.parametrize(
     ("name", "options", "release"),
     [
-        ("widget-1.2.7z", "--product widget", "widget@1.2"),
-        ("widget_1.2.3-rc.1_amd64.deb", "", "PRODUCT@1.2.3-rc.1"),
+        ("widget-1.2.7z", "--product widget", "widget@VERSION"),
+        ("widget_1.2.3-rc.1_amd64.deb", "", "PRODUCT@VERSION"),
         ("widget-1.2.tar.gz", "--product gizmo --version 3", "gizmo@3"),
     ],
 )
