@@ -37,6 +37,7 @@ from quorumseal.rpc.rpc_failover import RETRY_SECONDS, ChannelPool
 from quorumseal.rpc.transport import (
     COMMAND_SECONDS,
     MAX_WAITING_SIGNATURES,
+    MIN_BYTES_PER_SECOND,
     ArtifactChunk,
     CoordinatorTimeBudget,
     LogPage,
@@ -55,8 +56,6 @@ TRANSFER_SECONDS: Final = 45.0
 """The total time allowed for one ``get_attachments`` call, which may download large attachments."""
 PUT_ARTIFACT_SECONDS: Final = 120.0
 """The coordinator may have to hash the largest possible file before it responds."""
-MIN_BYTES_PER_SECOND: Final = 128 << 10
-"""The slowest supported upload speed. An RPC's timeout is extended according to the size of its request."""
 MAX_PAGE_ENTRIES: Final = 10_000
 MAX_FRONTIER_HASHES: Final = 64
 MAX_PROPOSALS: Final = 256

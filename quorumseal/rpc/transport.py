@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 _FULL_PAGE_BYTES: Final = 1 << 20
 MAX_WAITING_SIGNATURES: Final = 100
+MIN_BYTES_PER_SECOND: Final = 100_000
+"""The speed of the slowest supported connection, by which time limits grow with the size of the data."""
 COMMAND_SECONDS: Final = 40.0
 STATEMENT_SECONDS: Final = 5.0
 """Extra time for submitting a signed statement, so it is sent even if earlier RPCs used up the budget."""
@@ -58,6 +60,11 @@ class LogPage(JsonObject, kw_only=True):
     """Whether this is the final page, with no more entries in this log or in a successor log."""
     history_bytes: int | None = None
     """The unverified size of the entries in all logs. The final page and transfer files omit it."""
+
+    @property
+    def end(self) -> int:
+        """The index of the entry that follows the page."""
+        return self.start + len(self.entries)
 
 
 def split_into_pages(

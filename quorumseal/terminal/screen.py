@@ -120,11 +120,6 @@ def count_meter(label: str) -> Progress:
     return _meter(lambda done, total: f"{label}: {done:,} of {total:,}")
 
 
-def megabyte_meter(label: str) -> Progress:
-    """Return a callback that shows progress in megabytes, for when only an upper size limit is known."""
-    return _meter(lambda done, _limit: f"{label}: {done / 1e6:,.0f} MB")
-
-
 def open_ended_meter(label: str) -> Callable[[int | None], None]:
     """Return a callback that shows a running count without a total. Pass it None to erase the line."""
     show = _meter(lambda done, _: f"{label}: {done:,}")

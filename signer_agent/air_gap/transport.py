@@ -41,7 +41,7 @@ class OfflineTransport:
         if (origin, start) != self._expected:
             self._pages = self._read_pages_after(origin, start)
         page = next(self._pages, LogPage(origin="", start=0, entries=(), is_last=True))
-        self._expected = None if page.is_last else (page.origin, page.start + len(page.entries))
+        self._expected = None if page.is_last else (page.origin, page.end)
         return page
 
     def _read_pages_after(self, origin: str | None, start: int) -> Iterator[LogPage]:
@@ -49,7 +49,7 @@ class OfflineTransport:
         for page in pages if origin else ():
             if page.origin != origin:
                 if page.is_last:  # The file does not contain the requested log.
-                    yield replace(page, start=page.start + len(page.entries), entries=())
+                    yield replace(page, start=page.end, entries=())
                 continue
             known = page.entries[: max(start - tree.size, 0)]
             tree, _ = tree.extend(map(leaf_hash, known))

@@ -26,17 +26,14 @@ matches its state.
 Synchronization
 ---------------
 
-An update has two phases. First, ``download_buffer`` downloads the new entries into a temporary file, with
-limits on size and time. No lock is held during this phase, so a slow coordinator cannot block the other
-processes. Second, ``sync`` opens a write transaction, applies the rules to each new entry, and checks that
-the result matches a checkpoint that was signed with the log's key. It also checks that the log contains the
-root of trust that the user confirmed when joining. If any check fails, the transaction is rolled back, and
-none of the new entries are stored.
+``download`` fetches the new entries in pages, with limits on size and time. No lock is held while it waits,
+so a slow coordinator cannot block the other processes. For each page, ``sync`` opens a write transaction,
+applies the rules to each entry, and adds the entries to a draft that no query can see. The next command
+continues an interrupted draft, or discards it if the coordinator's log does not continue it.
 
-If there is more than one page to read, ``catch_up`` verifies and stores the pages one at a time instead, so
-that the next command continues an interrupted update. These entries form a draft that no query can see until
-the same final checks pass. If the coordinator's log does not continue the draft, the draft is discarded and
-the two phases above apply.
+After the last page, ``sync`` checks that the draft matches a checkpoint that was signed with the log's key,
+and that it contains the root of trust that the user confirmed when joining. Only then does the draft become
+the replica's state. If any check fails, the draft is discarded.
 
 The coordinator's log can disagree with the replica in two ways. If it is only shorter, the coordinator has
 lost entries or was rolled back, and the agent reports ``log.behind``. If the coordinator has signed a

@@ -10,10 +10,9 @@ from contextlib import suppress
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.rpc.transport import Transport
+from quorumseal.rpc.transport import MIN_BYTES_PER_SECOND, Transport
 from quorumseal.statements.attachments import MAX_ATTACHED_BYTES, Attachment
 from signer_agent.replica.database import ReplicaDatabase
-from signer_agent.replica.download_buffer import MIN_BYTES_PER_SECOND
 
 MAX_FETCHED_BYTES: Final = 4 * MAX_ATTACHED_BYTES
 """The size at which one download stops, so that a signer and the coordinator cannot exhaust memory."""

@@ -4,8 +4,6 @@
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.replay.log_state import LogState
-from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 
@@ -33,11 +31,11 @@ def withheld_error() -> UserFacingError:
     return UserFacingError("log.withheld", reason, "Notify the operator and your auditor.")
 
 
-def timeout_error(home: AgentHome, draft: LogState | None) -> UserFacingError:
-    """Return the error for a log download that exceeded the command's time budget after saving ``draft``."""
+def timeout_error(home: AgentHome, saved_entries: int | None) -> UserFacingError:
+    """Return the error for a log download that exceeded the command's time budget."""
     reason = "Reading the log timed out, because there are many new entries or the coordinator is slow"
-    if draft is not None:
-        reason += f". Progress is saved up to entry {draft.size:,}, dated {time_text(draft.witness_state.at)}"
+    if saved_entries is not None:
+        reason += f". Progress is saved up to entry {saved_entries:,}"
     command = home.command("agent run --once" if home.read_trust() else "join")
     next_step = "Run the command again to continue. To catch up without this time limit:"
     return UserFacingError("coordinator.unreachable", reason, next_step, command=command)

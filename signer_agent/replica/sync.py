@@ -4,13 +4,18 @@
 Entries are used only if they follow the rules and a checkpoint that was signed with the log's key covers
 them. The module also detects a coordinator that has rolled back its log or signed two histories (a split
 view). See ``signer_agent.replica`` for an overview.
+
+Each page is verified and stored beyond the end of the replica's state, where no query looks. These entries
+and the state after them are called the draft. The draft becomes the replica's state only after the last page,
+once a signed checkpoint covers it and it contains the pinned root of trust. A malicious coordinator that
+stops halfway therefore cannot make an agent act on a partial state, such as one that ends just before a key
+is blocked, or make it cosign entries that no checkpoint covers. A signed checkpoint for each page would not
+be enough, because every command would then have to check that the log is complete.
 """
 
 import os
-from collections.abc import Iterable, Iterator
+from contextlib import closing
 from datetime import UTC, datetime
-from functools import partial
-from itertools import islice
 from typing import Final
 
 from quorumseal.errors import FormatError, ProofError, QuorumsealError, UserFacingError
@@ -18,7 +23,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.signers import load_key
-from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.merkle import leaf_hash
 from quorumseal.proofs.log.signed_note import (
     MAX_NOTE_BYTES,
     Checkpoint,
@@ -30,19 +35,19 @@ from quorumseal.proofs.log.signed_note import (
 from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.replay.log_state import LogState, append_entry, start_log
-from quorumseal.replay.log_store import StoredLog
+from quorumseal.replay.policy_lookup import find_first_position
 from quorumseal.rpc.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal.rpc.transport import CoordinatorTimeBudget, LogPage, LogSource
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 from signer_agent.replica import errors
-from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
+from signer_agent.replica.download import LogDownload
 from signer_agent.replica.replica import Replica, end_of
 
 _BEYOND_ANY_END: Final = 1 << 40
 _NOT_COVERED: Final = "sent entries that its checkpoint does not cover"
+_NOT_CONSECUTIVE: Final = "sent log pages that are not consecutive"
 
 
 class PinnedOrganization(Frozen):
@@ -93,11 +98,6 @@ def check_contains(replica: Replica, cosigned: Checkpoint | None) -> None:
         raise errors.not_cosigned_error(replica.database.home)
 
 
-class _SplitViewError(Exception):
-    def __init__(self, origin: str, proof: SplitViewProof) -> None:
-        self.origin, self.proof = origin, proof
-
-
 def read_log(
     replica: Replica,
     transport: LogSource,
@@ -118,143 +118,129 @@ def read_log(
         UserFacingError: The coordinator is missing entries that the replica has (``log.behind``), it has
             signed two histories (``log.fork``), or its response cannot be verified.
     """
-    home = replica.database.home
-    with time_budget.running(), open_download_buffer(home, time_budget) as buffer:
-        page = None
-        if not replica.has_split_view and not replica.database.run("SELECT 1 FROM draft"):
-            page = transport.read_log(*end_of(replica.state), wait_seconds=wait_seconds)
-        if not replica.has_split_view and (page is None or not page.is_last):
-            from signer_agent.replica.catch_up import catch_up  # Most commands need only one page.
-
-            store_page = partial(_store_page, pinned, buffer)
-            page = catch_up(replica, transport, buffer, page, store_page)
-            if page is None:
-                return
-        previous, known = replica.state, {log.origin for log in replica.logs()}
-        origin, start = end_of(previous)
-        # After a split view, skip the rest of the current log. Reading past its end returns the next log.
-        first = _BEYOND_ANY_END if replica.has_split_view else start
-        buffer.fill(transport, page or transport.read_log(origin, first, wait_seconds=wait_seconds))
-        try:
-            _apply_buffer(replica, buffer, pinned)
-        except _SplitViewError as split_view:
-            # The transaction was rolled back. Save the proof, and then retry, because the buffer may also
-            # contain a new log that replaces this one.
-            with replica.database.writing():
-                replica.save_split_view_proof(split_view.origin, split_view.proof)
-            _apply_buffer(replica, buffer, pinned)
+    download = LogDownload(replica, transport, wait_seconds, time_budget)
+    try:
+        with time_budget.running(), closing(download):
+            is_behind = _follow_log(replica, download, pinned)
+    except QuorumsealError as error:
+        # If a forged draft that fills the disk were kept, it would block the real log in every later command.
+        if error.code.startswith(("log.", "root.", "home.cannot_write")) and replica.has_draft:
+            with replica.write_transaction():
+                replica.discard_draft()
+        raise
+    _check_expected(replica, pinned)
     if replica.has_split_view:
-        raise errors.split_view_error(home)
-    is_caught_up = any(
-        segment.end >= start
-        if segment.origin == origin
-        else segment.origin not in known and segment.start == 0 < segment.end
-        for segment in buffer.segments
-    )
-    if previous is not None and not is_caught_up:
-        raise errors.missing_entries_error(home)
+        raise errors.split_view_error(replica.database.home)
+    if is_behind:
+        raise errors.missing_entries_error(replica.database.home)
 
 
-def _store_page(pinned: PinnedOrganization, buffer: DownloadBuffer, draft: Replica, page: LogPage) -> None:
+def _follow_log(replica: Replica, download: LogDownload, pinned: PinnedOrganization) -> bool:
+    """Store one page after another, and return whether the coordinator's log ends before the replica does."""
+    with replica.database.reading():
+        draft = replica.open_draft() if replica.has_draft else replica
+    has_stored = False
+    while True:
+        origin, size = end_of(draft.state)
+        # After a split view, skip the rest of the current log. Reading past its end returns the next log.
+        page = download.fetch(origin, _BEYOND_ANY_END if draft.has_split_view else size)
+        if draft is replica and not _is_continued_by(draft, page):
+            if page.origin != origin:
+                return origin is not None
+            page = _compare_log(replica, download, page)
+            if page.is_last:
+                return page.end < size
+            page = download.fetch(origin, page.end)
+            if not _is_continued_by(draft, page):
+                raise errors.unverifiable_response_error(_NOT_CONSECUTIVE)
+        with replica.write_transaction():
+            # Most updates have a single page, which can skip the cost of loading a second state.
+            draft = replica if page.is_last and not replica.has_draft else replica.open_draft()
+            if end_of(draft.state) != (origin, size):  # Another process was faster.
+                draft = draft if replica.has_draft else replica
+            elif _is_continued_by(draft, page):
+                _store_page(draft, download, page, pinned)
+                if page.is_last:
+                    replica.refresh()
+                    return False
+                has_stored = True
+            elif has_stored:
+                raise errors.unverifiable_response_error(_NOT_CONSECUTIVE)
+            else:  # An earlier command has stored a part of another history.
+                replica.discard_draft()
+                draft = replica
+
+
+def _is_continued_by(draft: Replica, page: LogPage) -> bool:
+    """Return whether a page claims to extend the draft's log, or starts a new log after a checkpoint."""
+    origin, size = end_of(draft.state)
+    if draft.state and page.origin == origin:
+        # A transfer file states the frontier only on the first page that is read.
+        fits = page.start == size and page.frontier in ((), draft.state.witness_state.tree.nodes)
+        has_news = bool(page.entries) or (page.is_last and draft.has_draft)
+        return fits and has_news and not draft.has_split_view
+    query = "SELECT 1 FROM checkpoints WHERE origin = ? AND size = ?"
+    is_covered = origin is None or bool(draft.database.run(query, origin, size))
+    is_new = page.start == 0 and find_first_position(draft, page.origin) is None
+    return is_covered and is_new and bool(page.entries)
+
+
+def _store_page(draft: Replica, download: LogDownload, page: LogPage, pinned: PinnedOrganization) -> None:
     """Add a page to the draft. After the last page, verify the draft and make it the replica's state."""
     state, at = draft.state, datetime.now(UTC)
     for data in page.entries:
-        buffer.check_time_budget()
+        download.check_time_budget()  # An attacker can send entries that are small but slow to verify.
         state = _apply_entry(draft, state, page.origin, data, at)
-    if state is not None and not page.is_last:
-        draft.save_draft(state, _open_own_checkpoint(page.checkpoint, state) if page.checkpoint else None)
-    elif state is not None and pinned.fits(state):
+    assert state is not None  # noqa: S101 - an empty page never starts a log
+    if page.is_last:
         draft.save_state(state, _open_own_checkpoint(page.checkpoint, state))
-        check_contains(draft, pinned.cosigned)
+        _check_expected(draft, pinned)
     else:
+        draft.save_draft(state, _open_own_checkpoint(page.checkpoint, state) if page.checkpoint else None)
+
+
+def _check_expected(replica: Replica, pinned: PinnedOrganization) -> None:
+    if replica.state is not None and not pinned.fits(replica.state):
         raise errors.wrong_organization_error(pinned.organization)
-    draft.state = state
+    check_contains(replica, pinned.cosigned)
 
 
-def _apply_buffer(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrganization) -> None:
-    with replica.write_transaction() if buffer.count else replica.database.reading():
-        if buffer.count:
-            replica.discard_draft()
-        for segment in buffer.segments:
-            _store_segment(replica, segment, *_find_new_entries(replica, segment, buffer.entries(segment)))
-        if replica.state is not None and not pinned.fits(replica.state):
-            raise errors.wrong_organization_error(pinned.organization)
-        check_contains(replica, pinned.cosigned)
+def _compare_log(replica: Replica, download: LogDownload, first: LogPage) -> LogPage:
+    """Read the current log to its end without storing it, and return its last page.
 
-
-def _find_new_entries(
-    replica: Replica, segment: LogSegment, entries: Iterator[bytes]
-) -> tuple[int, Iterable[bytes]]:
-    """Return the index of the first entry that the replica is missing, and the entries from that index on.
-
-    The replica may have grown since the download started, because another process can store the same
-    entries concurrently.
+    If that page's checkpoint contradicts the replica, this function saves the proof of the split view.
     """
-    logs, nothing = replica.logs(), (segment.end, ())
-    if replica.state is None or all(log.origin != segment.origin for log in logs):
-        return (0, entries) if segment.start == 0 else nothing
-    log = logs[-1]
-    if log.origin != segment.origin or replica.has_split_view:
-        return nothing
+    page, leaves = first, [*map(leaf_hash, first.entries)]
+    while not page.checkpoint:
+        if page.is_last or not page.entries or len(leaves) > MAX_SPLIT_VIEW_LEAVES:
+            raise errors.unverifiable_response_error("sent its log without a checkpoint")
+        page = download.fetch(first.origin, page.end)
+        leaves += map(leaf_hash, page.entries)
+    if replica.state is None or replica.has_split_view:
+        return page
+    log = replica.logs()[-1]
     try:
-        if segment.end <= log.size:
-            proof = _find_split_view_proof(replica, log, segment.end, segment.checkpoint)
+        if page.end > log.size:
+            smaller, larger, frontier = log.checkpoint, page.checkpoint, first.frontier
         else:
-            proof = _compare_longer(replica, log, segment, entries)
-        if proof is None:
-            return min(log.size, segment.end), entries if segment.end > log.size else ()
+            past = replica.tree_at(log, page.end)
+            if split_note(page.checkpoint)[0] == Checkpoint(log.origin, page.end, past.root()).text:
+                return page
+            smaller, larger, frontier = page.checkpoint, log.checkpoint, past.nodes
+            end = min(log.size, page.end + MAX_SPLIT_VIEW_LEAVES)
+            leaves = [*map(leaf_hash, replica.entries(log, page.end, end))]
+        proof = SplitViewProof(
+            smaller=smaller, larger=larger, frontier=frontier, leaves=tuple(leaves[:MAX_SPLIT_VIEW_LEAVES])
+        )
         check_split_view_proof(proof, log.origin, [log_key_of(replica.state)])
     except (ProofError, ValueError):
         raise errors.unverifiable_response_error(
             "sent a log that conflicts with your copy and is not validly signed"
         ) from None
-    raise _SplitViewError(log.origin, proof)
-
-
-def _find_split_view_proof(replica: Replica, log: StoredLog, size: int, note: bytes) -> SplitViewProof | None:
-    """Compare a signed checkpoint of an earlier size with the replica, and return None if they agree.
-
-    Otherwise, return a split-view proof. This function does not verify the checkpoint's signature, so the
-    proof is valid only if the log's key signed ``note``.
-    """
-    past = replica.tree_at(log, size)
-    if split_note(note)[0] == Checkpoint(log.origin, size, past.root()).text:
-        return None
-    leaves = _leaves_of(replica.entries(log, size, log.size))
-    return SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
-
-
-def _compare_longer(
-    replica: Replica, log: StoredLog, segment: LogSegment, entries: Iterator[bytes]
-) -> SplitViewProof | None:
-    """Consume the entries that overlap the replica. If they differ, return an unverified split-view proof."""
-    if segment.start > log.size:
-        raise ValueError("there is a gap between the replica and the segment")
-    remote_tree = Frontier(segment.start, segment.frontier or replica.tree_at(log, segment.start).nodes)
-    for data in islice(entries, log.size - segment.start):
-        remote_tree, _ = remote_tree.extend([leaf_hash(data)])
-    if remote_tree == replica.tree_at(log, log.size):
-        return None
-    leaves = _leaves_of(entries)
-    return SplitViewProof(
-        smaller=log.checkpoint, larger=segment.checkpoint, frontier=remote_tree.nodes, leaves=leaves
-    )
-
-
-def _leaves_of(entries: Iterable[bytes]) -> tuple[bytes, ...]:
-    return tuple(islice(map(leaf_hash, entries), MAX_SPLIT_VIEW_LEAVES))
-
-
-def _store_segment(replica: Replica, segment: LogSegment, start: int, entries: Iterable[bytes]) -> None:
-    state, at, show_progress = replica.state, datetime.now(UTC), count_meter("Checking the log")
-    try:
-        for index, data in enumerate(entries, start):
-            show_progress(index, segment.end)
-            state = _apply_entry(replica, state, segment.origin, data, at)
-    finally:
-        show_progress(segment.end, segment.end)
-    if state is not None and state is not replica.state:
-        replica.save_state(state, _open_own_checkpoint(segment.checkpoint, state))
+    with replica.write_transaction():
+        replica.discard_draft()  # Another process may have begun to extend the log that has two histories.
+        replica.save_split_view_proof(log.origin, proof)
+    return page
 
 
 def _apply_entry(

@@ -9,7 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rpc.transport import CoordinatorTimeBudget, LogPage
 from signer_agent.agent import Agent
-from signer_agent.replica import download_buffer
+from signer_agent.replica import download
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
 from tests.harness.documents import need
 from tests.harness.in_memory_org import ROOT
@@ -68,7 +68,7 @@ def test_a_sync_timeout_reports_saved_progress_and_leaves_the_verified_state_unc
     agent_factory.link.page_entries, agent_factory.link.change_page = 1, stall_at_the_end
     assert alice.sync_if_possible() == before == agent_factory.open("alice").state
     assert alice.sync_error is not None
-    assert f"Progress is saved up to entry {last}," in alice.sync_error.reason
+    assert f"Progress is saved up to entry {last}" in alice.sync_error.reason
     assert "agent run --once" in alice.sync_error.command
     assert ceremonies_of(alice.history, "widget", "1.0") == []
     assert list(alice.copy()) == exported
@@ -121,9 +121,7 @@ def test_the_size_limit_counts_what_earlier_commands_stored(
 ) -> None:
     dan = agent_factory.synced("dan")
     agent_factory.org.release()
-    monkeypatch.setattr(
-        download_buffer, "MAX_BUFFERED_ENTRIES", agent_factory.org.state.size - dan.state.size - 1
-    )
+    monkeypatch.setattr(download, "MAX_DOWNLOAD_ENTRIES", agent_factory.org.state.size - dan.state.size - 1)
     interrupt(agent_factory, "dan", 2)
     assert code_of(dan.sync) == "log.proof"
     assert count_stored(dan) == dan.state.size
@@ -141,7 +139,7 @@ def test_a_forged_draft_that_fills_the_disk_does_not_block_the_real_log(
     interrupt(agent_factory, "dan", forged.org.state.size - start - 1, forged)
     query = "SELECT total(length(data)) FROM entries WHERE position >= ?"
     ((size,),) = agent_factory.open("dan").replica.database.run(query, start)
-    usage = SimpleNamespace(free=download_buffer._MIN_FREE_BYTES + size - 1)
+    usage = SimpleNamespace(free=download._MIN_FREE_BYTES + size - 1)
     monkeypatch.setattr("shutil.disk_usage", lambda _: usage)
     assert code_of(agent_factory.open("dan").sync) == "home.cannot_write"
     assert agent_factory.synced("dan").state == agent_factory.org.state
@@ -151,7 +149,7 @@ def test_the_limit_on_logs_applies_while_catching_up(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = agent_factory.synced("dan").state
-    monkeypatch.setattr(download_buffer, "MAX_LOGS", 0)
+    monkeypatch.setattr(download, "MAX_LOGS", 0)
     agent_factory.link.start_new_log()
     agent_factory.link.start_new_log()
     agent_factory.org.release()
@@ -164,8 +162,8 @@ def test_the_limit_on_logs_applies_while_catching_up(
 def test_a_bloated_log_does_not_keep_a_new_agent_out(
     agent_factory: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for limit in ("MAX_BUFFERED_BYTES", "MAX_BUFFERED_ENTRIES", "MAX_LOGS"):
-        monkeypatch.setattr(download_buffer, limit, 1)
+    for limit in ("MAX_DOWNLOAD_BYTES", "MAX_DOWNLOAD_ENTRIES", "MAX_LOGS"):
+        monkeypatch.setattr(download, limit, 1)
     agent_factory.org.release()
     for _ in range(2):
         agent_factory.link.start_new_log()

@@ -11,7 +11,7 @@ from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signa
 from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.rpc.transport import LogPage
 from signer_agent.agent import Agent
-from signer_agent.replica import download_buffer
+from signer_agent.replica import download
 from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
 from tests.harness.documents import DAY, need, sign
 from tests.harness.in_memory_org import ROOT
@@ -82,8 +82,8 @@ def test_log_pages_that_fail_verification_leave_the_replica_unchanged(
 @pytest.mark.parametrize(
     ("limit", "value", "code"),
     [
-        ("MAX_BUFFERED_BYTES", 2 << 20, "log.proof"),
-        ("MAX_BUFFERED_ENTRIES", 10, "log.proof"),
+        ("MAX_DOWNLOAD_BYTES", 2 << 20, "log.proof"),
+        ("MAX_DOWNLOAD_ENTRIES", 10, "log.proof"),
         ("MAX_SLOW_SECONDS", -100, "coordinator.unreachable"),
         ("_MIN_FREE_BYTES", 1 << 60, "home.cannot_write"),
     ],
@@ -97,9 +97,13 @@ def test_endless_log_pages_stop_at_a_limit_without_locking_the_database(
     def endless(page: LogPage) -> LogPage:
         with other.replica.database.writing():
             sent.append(sent[-1] + 1)
-        return LogPage(origin=page.origin, start=sent[-2], entries=(bytes(100_000),), is_last=False)
+        entries, frontier = (
+            (bytes(100_000),),
+            (bytes(32),),
+        )  # The agent looks for the end of this other branch.
+        return LogPage(origin=page.origin, start=sent[-2], entries=entries, frontier=frontier, is_last=False)
 
-    monkeypatch.setattr(download_buffer, limit, value)
+    monkeypatch.setattr(download, limit, value)
     agent_factory.link.change_page = endless
     assert code_of(dan.sync) == code
     assert len(sent) < 30
