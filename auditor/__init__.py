@@ -10,7 +10,6 @@ Every audit has three stages: obtaining the log, verifying it, and querying it. 
 from the auditor's agent, a log export, or an audit pack. ``log_verification`` replays the log from its first
 entry and detects rule violations. ``queries`` then turns the verified log into tables.
 
-``audit check`` and ``audit query`` print the results with ``screens``. ``audit export`` writes either an
-audit pack (see ``pack``), which is a directory that can be verified offline, or a stream of log entries for
-other programs.
+``audit check`` and ``audit query`` print the results with ``screens``. ``audit export`` writes an audit
+pack (see ``pack``), which is a directory that can be verified offline.
 """

@@ -11,16 +11,15 @@ The pack also contains static web pages if Jinja, which renders the pages, is in
 import hashlib
 import json
 import os
-from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Annotated, Final, TextIO
+from typing import TYPE_CHECKING, Final, TextIO
 
 from auditor.log_verification.context import AuditContext
-from auditor.queries.catalog import QUERIES, SAMPLE
-from auditor.queries.releases_report import describe_release, draw_sample, record_of, releases_in
+from auditor.queries.catalog import QUERIES
+from auditor.queries.releases_report import describe_release, record_of, releases_in
 from auditor.queries.summary import AuditSummary, run_exception_queries, summarize, summary_json
 from quorumseal.audit.period import Period
 from quorumseal.audit.rows import AuditRow, write_csv
@@ -28,7 +27,7 @@ from quorumseal.audit.statement_index import AttachmentKind
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
-from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
+from quorumseal.proofs.strict_json.objects import Inline
 from quorumseal.replay import index_keys
 from quorumseal.rpc.transfer_files import Item, read_transfer_file, write_transfer_file
 from quorumseal.rules.bundle_builder import bundle_name, make_bundle
@@ -44,15 +43,7 @@ CHECKSUMS: Final = "SHA256SUMS"
 LOG: Final = "log.transfer"
 SPLIT_VIEWS: Final = "split-views.transfer"
 PAGES: Final = "pages"
-MAX_SAMPLE_SIZE: Final = 10_000
 _MAX_UNEXPECTED_FILES: Final = 100
-
-
-class SampleSpec(JsonObject):
-    """The seed and size that select a reproducible sample of releases."""
-
-    seed: str
-    size: Annotated[int, Bounds(1, MAX_SAMPLE_SIZE)]
 
 
 class PackManifest(Document):
@@ -61,15 +52,8 @@ class PackManifest(Document):
     TYPE = "https://quorumseal.dev/audit-pack/v1"
 
     period: Inline[Period]
-    sample: SampleSpec | None = None
     pages: bool | None = None
     """True if the pack contains web pages, which requires Jinja."""
-
-
-class SizeOption:
-    """The option that ``add_size_option`` adds."""
-
-    size: int
 
 
 def find_page_writer(audit: AuditContext, directory: Path) -> "PackPageWriter | None":
@@ -79,17 +63,6 @@ def find_page_writer(audit: AuditContext, directory: Path) -> "PackPageWriter | 
     except ModuleNotFoundError:  # Jinja is not part of the base installation.
         return None
     return PackPageWriter(audit, directory)
-
-
-def add_size_option(parser: ArgumentParser) -> None:
-    """Add the ``--size`` option, which sets the number of releases in a sample."""
-    parser.add_argument("--size", type=_read_size, default=5, metavar="N", help="sample size (default: 5)")
-
-
-def _read_size(text: str) -> int:
-    if not (text.isascii() and text.isdigit() and 1 <= int(text[:9]) <= MAX_SAMPLE_SIZE):
-        raise ArgumentTypeError(f"expected a number from 1 to {MAX_SAMPLE_SIZE}")
-    return int(text[:9])
 
 
 def read_manifest(directory: str) -> PackManifest:
@@ -108,9 +81,7 @@ def read_pack(directory: str) -> Iterator[Item]:
         yield from read_transfer_file(str(forks))
 
 
-def write_pack(
-    audit: AuditContext, sample: SampleSpec | None, directory: Path, *, with_pages: bool = True
-) -> AuditSummary:
+def write_pack(audit: AuditContext, directory: Path, *, with_pages: bool = True) -> AuditSummary:
     """Write an audit pack into an empty directory, and return its summary.
 
     The caller must not have run any queries on ``audit``, because the pack would then include the attachments
@@ -119,7 +90,7 @@ def write_pack(
     results = run_exception_queries(audit)
     summary = summarize(audit, results)
     pages = find_page_writer(audit, directory / PAGES) if with_pages else None
-    manifest = PackManifest(period=audit.period, sample=sample, pages=None if pages is None else True)
+    manifest = PackManifest(period=audit.period, pages=None if pages is None else True)
     _write(directory / MANIFEST, [write_file(manifest).decode()])
     _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
     releases = _write_records(audit, directory / "records.jsonl", summary.releases, pages)
@@ -129,9 +100,6 @@ def write_pack(
         _write(directory / "tables" / f"{name}.csv", write_csv(query.columns.split(), rows))
     if pages is not None:
         pages.finish(summary)
-    if sample is not None:
-        drawn = draw_sample(audit, sample.seed, sample.size)
-        _write(directory / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
     for ceremony in audit.committed(audit.ceremonies(index_keys.COMMITS)):
         if ceremony.is_witnessed:
             # A version can have two bundles with the same file name. `verify` finds a bundle by that name, so
@@ -189,7 +157,7 @@ def find_pack_differences(audit: AuditContext, directory: str) -> tuple[list[str
     with reading(directory), TemporaryDirectory(prefix="quorumseal-") as scratch:
         rebuilt, given = Path(scratch), Path(directory)
         manifest = read_manifest(directory)
-        summary = write_pack(audit, manifest.sample, rebuilt, with_pages=bool(manifest.pages))
+        summary = write_pack(audit, rebuilt, with_pages=bool(manifest.pages))
         if manifest.pages and not (rebuilt / PAGES).exists():
             reason = f"Cannot verify the web pages in {shell_quote(directory)} without Jinja"
             raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the agent extra.")

@@ -3,16 +3,13 @@
 
 import sys
 from argparse import ArgumentParser
-from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Final
 
 from auditor.log_source import LogSource, SourceOptions, add_source_options, open_audit
 from auditor.log_verification.context import AuditContext
-from auditor.pack import SizeOption, add_size_option
-from auditor.queries.catalog import QUERIES, SAMPLE, SIGNED
+from auditor.queries.catalog import QUERIES, SIGNED
 from auditor.queries.people_report import list_signed
-from auditor.queries.releases_report import draw_sample
 from auditor.queries.summary import coverage_json, find_gaps
 from auditor.screens import draw_coverage, draw_rows
 from quorumseal.audit.rows import AuditRow, write_csv
@@ -21,45 +18,41 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 
-_QUERIES: Final = {name: query for name, (query, _) in QUERIES.items()} | {
-    "signed": SIGNED,
-    "sample": SAMPLE,
-}
-_ARGUMENT_NAMES: Final = {"signed": "NAME", "sample": "SEED"}
+_QUERIES: Final = {name: query for name, (query, _) in QUERIES.items()} | {"signed": SIGNED}
 
 ABOUT: Final = "Verify the log, and then run one of these queries:\n\n" + "\n".join(
-    f"  {name + ' ' + _ARGUMENT_NAMES.get(name, ''):16}{query.description}"
+    f"  {'signed NAME' if query is SIGNED else name:16}{query.description}"
     for name, query in _QUERIES.items()
 )
 
 
-class Options(SourceOptions, SizeOption):
+class Options(SourceOptions):
     """The options of ``quorumseal audit query``."""
 
     query: str
-    argument: str | None
+    signer: str | None
     csv: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("query", choices=_QUERIES, metavar="QUERY", help="one of the queries listed above")
-    parser.add_argument("argument", nargs="?", metavar="VALUE", help="a signer, key fingerprint, or seed")
+    parser.add_argument("signer", nargs="?", metavar="NAME", help="for signed: a signer or a key fingerprint")
     parser.add_argument("--csv", action="store_true", help="print the results as CSV")
-    add_size_option(parser)
     add_source_options(parser, as_option=True)
 
 
 def run(options: Options) -> int:
-    name, argument, source = options.query, options.argument, LogSource.of(options)
-    if (argument is None) == (name in _ARGUMENT_NAMES):
-        problem = f"requires a {_ARGUMENT_NAMES[name]}" if argument is None else "does not take an argument"
+    name, signer, source = options.query, options.signer, LogSource.of(options)
+    if (signer is None) == (name == "signed"):
+        problem = "requires a NAME" if signer is None else "does not take an argument"
         reason, command = f"audit query {name} {problem}", "quorumseal audit query --help"
         raise UserFacingError("usage.arguments", reason, "To list the queries:", command=command)
     if options.csv and options.json:
         raise UserFacingError("usage.arguments", "--csv and --json cannot be combined", "Remove one of them.")
     query = _QUERIES[name]
     with open_audit(source, options) as audit:
-        rows = _run_query(audit, name, argument or "", options.size)
+        audit.fetch_texts()
+        rows = QUERIES[name][1](audit) if signer is None else list_signed(audit, signer)
         if options.json:
             listed = [row.to_json() for row in rows]
             print_json({"query": name, **coverage_json(audit), "count": len(listed), "rows": listed})
@@ -69,15 +62,6 @@ def run(options: Options) -> int:
         else:
             _draw(Screen(sys.stdout), list(rows), name, audit, source)
     return ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
-
-
-def _run_query(audit: AuditContext, name: str, argument: str, size: int) -> Iterator[AuditRow]:
-    if name == "signed":
-        return list_signed(audit, argument)
-    if name == "sample":
-        return draw_sample(audit, argument, size)
-    audit.fetch_texts()
-    return QUERIES[name][1](audit)
 
 
 def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, source: LogSource) -> None:

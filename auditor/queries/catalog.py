@@ -10,11 +10,6 @@ from quorumseal.audit.catalog import EXCEPTION_QUERIES, REQUEST, AuditQuery
 from quorumseal.audit.rows import AuditRow
 from quorumseal.record.severity import Severity
 
-_RELEASE: Final = (
-    "release state action requester approvals key_kinds warnings waivers files reason ticket "
-    "git_commit deliveries"
-)
-
 
 def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each rule violation by the coordinator."""
@@ -26,7 +21,9 @@ def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
 # fmt: off
 QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
     "releases": (
-        AuditQuery("Requested releases and their status", "release", "releases", _RELEASE),
+        AuditQuery("Requested releases and their status", "release", "releases",
+              "release state action requester approvals key_kinds warnings waivers files reason ticket "
+              "git_commit deliveries"),
         releases_report.list_releases,
     ),
     "approvals": (
@@ -58,7 +55,5 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
 }
 SIGNED: Final = AuditQuery("Everything that a signer or a key has signed", "signature", "signatures",
                       "signer type release needed_for_quorum key")
-SAMPLE: Final = AuditQuery("A reproducible sample of approved releases", "sampled release",
-                      "sampled releases", f"{_RELEASE} rank")
-"""``SIGNED`` and ``SAMPLE`` are not in ``QUERIES`` because they take an argument."""
+"""``SIGNED`` is not in ``QUERIES`` because it takes an argument."""
 # fmt: on

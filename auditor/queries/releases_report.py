@@ -3,8 +3,6 @@
 
 from collections.abc import Iterator
 from datetime import datetime
-from hashlib import sha256
-from heapq import nsmallest
 
 from auditor.log_verification.context import AuditContext
 from quorumseal.audit.exceptions_report import describe_ceremony, end_reason_cell
@@ -39,7 +37,6 @@ class DatedRelease(Frozen):
 
     first_request: Request
     at: datetime
-    was_approved: bool
 
 
 def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
@@ -50,29 +47,12 @@ def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
             commits = store.find(index_keys.released(request.product, request.version))
             dated = commits or store.find(index_keys.requests(request.product, request.version), newest=1)
             if audit.period.has(at := dated[0].entry.at):
-                yield DatedRelease(first_request=request, at=at, was_approved=bool(commits))
+                yield DatedRelease(first_request=request, at=at)
 
 
 def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each release in the audit period."""
     return (describe_release(release, record_of(release, audit), audit) for release in releases_in(audit))
-
-
-def draw_sample(audit: AuditContext, seed: str, size: int) -> Iterator[AuditRow]:
-    """Yield a sample of approved releases that anyone can reproduce from the seed.
-
-    The sample consists of the releases with the lowest SHA-256 hash of the seed, a line feed, and
-    PRODUCT@VERSION.
-    """
-
-    def rank(release: DatedRelease) -> str:
-        text = f"{seed}\n{release_name(release.first_request)}"
-        return sha256(text.encode(errors="surrogateescape")).hexdigest()
-
-    approved = (release for release in releases_in(audit) if release.was_approved)
-    for release in nsmallest(size, approved, key=rank):
-        row = describe_release(release, record_of(release, audit), audit)
-        yield replace(row, cells={**row.cells, "rank": rank(release)})
 
 
 def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:

@@ -132,7 +132,7 @@ COMMANDS: Final = {
 
     "audit query": Command("auditor.query_command", "Answer an audit question from the log"),
     "audit check": Command("auditor.check_command", "Verify the log or an audit pack, and list exceptions"),
-    "audit export": Command("auditor.export_command", "Write an audit pack, or stream log entries"),
+    "audit export": Command("auditor.export_command", "Write an audit pack that can be verified offline"),
 }
 # fmt: on
 _DOCTOR_CHECKS: Final = {

@@ -24,9 +24,9 @@ from quorumseal.rpc.transport import LogPage
 from quorumseal.rules.bundle_builder import make_status
 from quorumseal.statements.attachments import Attachment
 from tests.auditor.exception_history import eventful
-from tests.auditor.harness import ask, auditable_org, check, export_for_audit, run
-from tests.harness.documents import GOOD, HOUR, need, rejection, sign
-from tests.harness.in_memory_org import ROLES, ROOT, InMemoryOrg, witnessed_log
+from tests.auditor.harness import auditable_org, check, export_for_audit, run
+from tests.harness.documents import GOOD, HOUR, need, sign
+from tests.harness.in_memory_org import ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import secret
 
 
@@ -69,7 +69,7 @@ def test_a_modified_or_forged_log_export_is_refused_without_an_audit_result() ->
 @pytest.mark.slow
 def test_an_audit_pack_matches_the_command_output_and_is_reproducible() -> None:
     org = eventful()
-    assert run(f"audit export pack --sample dice --log {export_for_audit(org)}").exit == 0
+    assert run(f"audit export pack --log {export_for_audit(org)}").exit == 0
     assert {
         **json.loads(Path("pack/summary.json").read_text()),
         "done": False,
@@ -80,7 +80,7 @@ def test_an_audit_pack_matches_the_command_output_and_is_reproducible() -> None:
     assert len(Path("pack/records.jsonl").read_text().splitlines()) == summary["releases"] == 9
     waivers = run("audit query waivers --csv --log log --trust trust.json").out
     assert Path("pack/tables/waivers.csv").read_bytes().decode() == waivers
-    run("audit export again --sample dice --log pack --trust trust.json")
+    run("audit export again --log pack --trust trust.json")
     assert Path("again/SHA256SUMS").read_text() == Path("pack/SHA256SUMS").read_text()
     Path("widget.tar.gz").write_bytes(GOOD)
     assert (
@@ -150,7 +150,7 @@ def change_reason(pack: Path) -> None:
         (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not match"),
         (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not match"),
         (rewrite("records.jsonl", "approved", "revoked"), "records.jsonl does not match"),
-        (rewrite("manifest.json", '"dice"', '"mine"'), "tables/sample.csv does not match"),
+        (rewrite("manifest.json", "2024-01-01", "2024-01-09"), "tables/releases.csv does not match"),
         (
             rewrite("bundles/5/widget@1.0.quorumseal.json", "09:01", "09:02"),
             "5/widget@1.0.quorumseal.json does not match",
@@ -168,7 +168,7 @@ def test_a_tampered_audit_pack_fails_even_with_recomputed_checksums(
     doctor: Callable[[Path], object], defect: str
 ) -> None:
     shutil.rmtree(pack := Path("pack"), ignore_errors=True)
-    run(f"audit export pack --sample dice --log {export_for_audit(released('1.0'))}")
+    run(f"audit export pack --since 2024-01 --log {export_for_audit(released('1.0'))}")
     assert run("audit check pack --trust trust.json").exit == 0
     doctor(pack)
     names = (line[66:] for line in (pack / "SHA256SUMS").read_text().splitlines())
@@ -252,26 +252,6 @@ def test_a_status_file_that_omits_a_revocation_is_a_violation() -> None:
     ]
     assert [len(rows) for rows in found] == [0, 0, 1]
     assert "omits the revocation of widget@1.0" in found[2][0]["message"]
-
-
-def test_entries_are_exported_from_a_position_and_only_valid_statements_show_a_signer() -> None:
-    org = released("1.0")
-    asked = org.submit_request(version="2.0")
-    org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
-    lines = [
-        json.loads(line)
-        for line in run(f"audit export --entries --position 4 --log {export_for_audit(org)}").out.splitlines()
-    ]
-    assert [(line["position"], line["type"], line["signer"], line["version"]) for line in lines] == [
-        (4, "statement", "carol", "1.0"),
-        (5, "commit", None, "1.0"),
-        (6, "status", None, None),
-        (7, "note", None, None),
-        (8, "statement", "rita", "2.0"),
-        (9, "note", None, None),
-    ]
-    assert lines[0]["entry"].encode() == org.store.entries[4].entry.data
-    assert len(ask(org, "violations")) == 1
 
 
 def test_splitting_a_log_export_into_pages_does_not_change_the_audit_result() -> None:

@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests an auditor who uses their own agent, with a real coordinator process."""
 
-import json
-
 import pytest
 
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 
 @pytest.mark.slow
-def test_an_auditor_can_check_export_and_follow_the_log_with_their_own_agent(team: ProcessOrg) -> None:
+def test_an_auditor_can_check_and_export_the_log_with_their_own_agent(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite olga --auditor --json").json["invitation"]
     code = team.run("alice", "policy show --json").json["code"]
@@ -21,10 +19,3 @@ def test_an_auditor_can_check_export_and_follow_the_log_with_their_own_agent(tea
     team.stop()
     assert "could not update its copy of the log" in team.run("olga", "audit check", exit_code=7).text
     team.run("consumer", f"audit check {team.computer('olga') / 'pack'} --trust trust.json")
-
-    following = team.spawn("olga", f"audit export --follow --position {checked['entries']}")
-    team.serve()
-    team.run("alice", f"request widget@2.0 {team.build('2.0')} --yes")
-    assert following.stdout is not None
-    first = json.loads(following.stdout.readline())
-    assert (first["position"], first["signer"], first["version"]) == (checked["entries"], "alice", "2.0")

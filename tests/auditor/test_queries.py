@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 import csv
 import re
-from hashlib import sha256
 from io import StringIO
 from pathlib import Path
 
@@ -251,14 +250,7 @@ def test_missing_findings_make_a_log_audit_incomplete_and_fail_an_audit_pack() -
 
 
 @pytest.mark.slow
-def test_the_audit_sample_can_be_reproduced_from_its_seed_with_sha256(quarter: InMemoryOrg) -> None:
-    names = [row["release"] for row in ask(quarter, "releases")]
-    by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
-    assert [row["release"] for row in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("question", [*QUERIES, "signed alice", "sample x"])
+@pytest.mark.parametrize("question", [*QUERIES, "signed alice"])
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: InMemoryOrg) -> None:
     rows, line = ask(quarter, question), f"audit query {question} --log {export_for_audit(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
@@ -291,15 +283,12 @@ def test_a_hostile_reason_cannot_inject_csv_formulas_or_terminal_escapes(text: s
         "query signed nobody --log {copy}",
         "query people alice --log {copy}",
         "query people --csv --json --log {copy}",
-        "query sample x --size 0 --log {copy}",
         "check {copy} --since 2024-13",
         "check {copy} --since 2024-02 --until 2024-01",
         "check log",
         "export --log {copy}",
         "export log --log {copy}",
         "export no/such/directory --log {copy}",
-        "export --follow --log {copy}",
-        "export --entries --position 99 --log {copy}",
     ],
 )
 def test_invalid_audit_arguments_exit_with_a_usage_error(line: str) -> None:

@@ -9,7 +9,7 @@ import tarfile
 
 import pytest
 
-from auditor.queries.catalog import QUERIES, SAMPLE, SIGNED
+from auditor.queries.catalog import QUERIES, SIGNED
 from tests.docs.guide import DOCS, Guide
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
@@ -69,13 +69,7 @@ def run_audit_guides(team: ProcessOrg) -> None:
     guide.values["olga@acme@coordinator.acme.example:7443/..."] = invitation
     guide.run("olga", "quorumseal join")
     guide.run("olga", "quorumseal audit check", exit_code=3)
-    for command in (
-        "query releases",
-        "query approvals",
-        "query people",
-        "query sample",
-        "query self-approvals",
-    ):
+    for command in ("query approvals", "query self-approvals", "query people", "query releases"):
         guide.run("olga", f"quorumseal audit {command}")
     guide.run("olga", "quorumseal show")
     team.run("olga", "fetch widget@1.2")
@@ -99,5 +93,5 @@ def test_the_guides_for_approvers_and_auditors_work_as_shown(team: ProcessOrg) -
 
 def test_the_reference_names_every_query_and_column() -> None:
     named = set(re.findall("`([a-z_-]+)[ A-Z]*`", (DOCS / "reference/audit-queries.md").read_text()))
-    queries = [SIGNED, SAMPLE, *(query for query, _ in QUERIES.values())]
+    queries = [SIGNED, *(query for query, _ in QUERIES.values())]
     assert {*QUERIES, *(column for query in queries for column in query.columns.split())} <= named

@@ -24,7 +24,7 @@ _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 
 @cache
 def _honest_pack() -> dict[str, bytes]:
-    options = "--sample dice --since 2024-01 --until 2024-02"
+    options = "--since 2024-01 --until 2024-02"
     with TemporaryDirectory() as directory, chdir(directory):
         assert run(f"audit export pack {options} --log {export_for_audit(_ORG)}").exit == 0
         files = filter(Path.is_file, Path("pack").rglob("*"))
@@ -56,7 +56,7 @@ def _is_in_the_way(one: str, other: str) -> bool:
 
 
 def files() -> list[bytes]:
-    names = MANIFEST, LOG, CHECKSUMS, "tables/sample.csv"
+    names = MANIFEST, LOG, CHECKSUMS, "tables/releases.csv"
     return [b"%b\n%b" % (name.encode(), _honest_pack()[name]) for name in names]
 
 

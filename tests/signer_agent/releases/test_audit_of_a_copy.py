@@ -31,7 +31,7 @@ def test_an_agent_distrusts_a_copy_that_former_administrators_could_have_forged(
     people.run("alice", "list")
     write_transfer_file("forged", forged.export())
     assert "retired keys could have forged it" in people.run("alice", "audit check forged", exit_code=7).text
-    assert "retired keys" in people.run("alice", "audit export --entries --log forged", exit_code=7).err
+    assert "retired keys" in people.run("alice", "audit export pack --log forged", exit_code=7).text
 
 
 def test_neither_a_pack_nor_a_query_is_reported_as_complete_while_the_coordinator_serves_a_rolled_back_log(
@@ -44,15 +44,9 @@ def test_neither_a_pack_nor_a_query_is_reported_as_complete_while_the_coordinato
     people.agent_factory.link.org = earlier
     assert "[log.behind]" in people.run("alice", "audit check pack", exit_code=7).text
     assert "[log.behind]" in people.run("alice", "audit query releases", exit_code=7).text
-    assert "[log.behind]" in people.run("alice", "audit export --entries --log pack", exit_code=7).err
+    assert "[log.behind]" in people.run("alice", "audit export again --log pack", exit_code=7).text
     assert "[log.behind]" in people.run("alice", "audit export second", exit_code=7).text
     assert json.loads(people.run("alice", "audit export third --json", exit_code=7).out)["done"] is False
-
-
-def test_an_export_of_entries_refuses_a_comparison_that_it_would_not_make(people: CliOrg) -> None:
-    write_transfer_file("other", people.org.export())
-    answer = people.refused("alice", "audit export --entries --against other", exit_code=2)
-    assert "--against does not work" in answer.err
 
 
 def test_an_export_of_one_side_of_a_split_view_is_not_reported_as_a_success(people: CliOrg) -> None:
@@ -62,4 +56,4 @@ def test_an_export_of_one_side_of_a_split_view_is_not_reported_as_a_success(peop
     write_transfer_file("fork", fork.export())
     write_transfer_file("real", people.org.export())
     people.run("alice", "audit export pack --log fork --against real", exit_code=7)
-    assert "Split view" in people.run("alice", "audit export --entries --log pack", exit_code=7).err
+    assert "proves a split view" in people.run("alice", "audit export again --log pack", exit_code=7).text
