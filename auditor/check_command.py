@@ -21,7 +21,7 @@ from auditor.log_source import (
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.split_views import check_split_view_proofs
 from auditor.pack import find_pack_differences, read_manifest
-from auditor.queries.summary import AuditSummary, find_gaps, summarize, summary_json
+from auditor.queries.summary import exit_code_for_gaps, summarize, summary_json
 from auditor.screens import CHANGED_PACK, draw_coverage, draw_limits, draw_pack_differences, draw_summary
 from quorumseal.errors import ExitCode
 from quorumseal.record.severity import Severity
@@ -52,14 +52,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     source = LogSource.of(options)
     with open_audit(source, options) as audit:
-        differences, summary = (
-            _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
-        )
+        differences = _check_pack(audit, source.copy) if source.copy and source.is_pack else None
         is_consistent = compare_with(audit, options.against)
-        if summary is None or options.against:
-            summary = summarize(audit)
-        code = ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
-        code = ExitCode.REFUSED if differences or summary.count else code
+        summary = summarize(audit)
+        code = ExitCode.REFUSED if differences or summary.count else exit_code_for_gaps(audit)
         if options.json:
             print_json(
                 {
@@ -94,13 +90,8 @@ def run(options: Options) -> int:
     return code
 
 
-def _check_pack(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary | None]:
-    """Verify a pack's files, using the period in its manifest.
-
-    Returns:
-        The differences, and the pack's summary. The summary is None if the user asked for another period.
-    """
+def _check_pack(audit: AuditContext, directory: str) -> list[str]:
+    """Return the differences between a pack's files and its log, for the period in the pack's manifest."""
     pack_audit = AuditContext(audit.replay, read_manifest(directory).period)
     check_split_view_proofs(pack_audit, audit.replay.split_views, "this copy")
-    differences, summary = find_pack_differences(pack_audit, directory)
-    return differences, summary if pack_audit.period == audit.period else None
+    return find_pack_differences(pack_audit, directory)

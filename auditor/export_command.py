@@ -21,7 +21,7 @@ from auditor.log_source import (
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.split_views import check_split_view_proofs
 from auditor.pack import PAGES, SPLIT_VIEWS, write_pack
-from auditor.queries.summary import AuditSummary, summary_json, verdict_of
+from auditor.queries.summary import AuditSummary, exit_code_for_gaps, summarize, summary_json, verdict_of
 from auditor.screens import draw_coverage
 from quorumseal.audit.period import Period
 from quorumseal.errors import ExitCode, UserFacingError
@@ -35,7 +35,9 @@ ABOUT: Final = """\
 Write an audit pack to a new directory. The pack contains the whole log, and
 the comments, findings, bundles, release records, tables, and web pages for
 the selected period. Anyone who has a trust file can verify it offline. A pack
-can reveal unfixed vulnerabilities, so share it with care."""
+can reveal unfixed vulnerabilities, so share it with care.
+
+The exit code is 7 if the pack was written but the audit is incomplete."""
 
 
 class Options(SourceOptions, AgainstOption):
@@ -61,35 +63,28 @@ def run(options: Options) -> int:
         # depends on the --against files or on the current state of the agent.
         packed = AuditContext(audit.replay, audit.period, audit.fetch)
         check_split_view_proofs(packed, audit.split_views.values(), "this copy")
-        summary = _write(packed, directory)
-        packed.gaps += audit.gaps
+        _write(packed, directory)
         omitted = [violation for violation in audit.violations if violation not in packed.violations]
-        packed.gaps += [f"Not included in the pack: {violation.message}" for violation in omitted]
+        audit.gaps += [f"Not included in the pack: {violation.message}" for violation in omitted]
+        summary, code = summarize(audit), exit_code_for_gaps(audit)
         if options.json:
             print_json(
-                {"done": not _find_doubts(audit), "directory": directory, **summary_json(summary, packed)}
+                {"done": code is ExitCode.DONE, "directory": directory, **summary_json(summary, audit)}
             )
         else:
-            _draw(Screen(sys.stdout), summary, packed, directory, source)
-    return ExitCode.CANNOT_TELL if _find_doubts(audit) else ExitCode.DONE
+            _draw(Screen(sys.stdout), summary, audit, directory, source)
+    return code
 
 
-def _find_doubts(audit: AuditContext) -> list[str]:
-    """Return the reasons why the exported log may be outdated, or may not be the only history."""
-    forks = [violation.message for violation in audit.violations if violation.code in ("fork", "policy-fork")]
-    return audit.gaps + forks
-
-
-def _write(audit: AuditContext, directory: str) -> AuditSummary:
+def _write(audit: AuditContext, directory: str) -> None:
     """Write the pack atomically, in a directory that only its owner can read."""
     with (
         on_os_error(f"Cannot write {shell_quote(directory)}", "Check the permissions and free disk space."),
         TemporaryDirectory(prefix=".quorumseal-", dir=Path(directory).absolute().parent) as drafts,
     ):
         (draft := Path(drafts, "pack")).mkdir(mode=0o700)
-        summary = write_pack(audit, draft)
+        write_pack(audit, draft)
         draft.rename(directory)
-    return summary
 
 
 def _draw(

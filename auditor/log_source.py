@@ -18,7 +18,7 @@ from auditor.log_verification.temporary_store import open_temporary_store
 from auditor.pack import read_manifest, read_pack
 from quorumseal.audit.period import Period, read_end, read_start
 from quorumseal.cli.options import AgentOptions, add_agent_options
-from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
+from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import Frozen, format_timestamp, replace
 from quorumseal.kernel.root_chain import open_chain
 from quorumseal.kernel.trust_file import TrustFile
@@ -165,10 +165,11 @@ def _try_sync(agent: Agent) -> QuorumsealError | None:
 
 
 def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError, *, is_own_copy: bool) -> None:
-    """Record a gap, which every command reports, and also a violation if the audited log is at fault."""
+    """Record a gap, which every command reports, and also a violation if the audited log is at fault.
+
+    No error ends the audit, because the coordinator chooses which error it returns.
+    """
     reason = sync_error.reason if isinstance(sync_error, UserFacingError) else "The update was refused"
-    if exit_code_of(sync_error.code) is ExitCode.USAGE:
-        raise sync_error
     message = f"Your agent could not update its copy of the log. {reason} [{sync_error.code}]"
     if is_own_copy and sync_error.code in ("log.behind", "log.broken", "log.proof"):
         audit.violations.append(Violation(at=audit.at, code="unreadable", message=message))

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, TextIO
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
 from auditor.queries.releases_report import describe_release, record_of, releases_in
-from auditor.queries.summary import AuditSummary, run_exception_queries, summarize, summary_json
+from auditor.queries.summary import run_exception_queries, summarize, summary_json
 from quorumseal.audit.period import Period
 from quorumseal.audit.rows import AuditRow, write_csv
 from quorumseal.audit.statement_index import AttachmentKind
@@ -81,8 +81,8 @@ def read_pack(directory: str) -> Iterator[Item]:
         yield from read_transfer_file(str(forks))
 
 
-def write_pack(audit: AuditContext, directory: Path, *, with_pages: bool = True) -> AuditSummary:
-    """Write an audit pack into an empty directory, and return its summary.
+def write_pack(audit: AuditContext, directory: Path, *, with_pages: bool = True) -> None:
+    """Write an audit pack into an empty directory.
 
     The caller must not have run any queries on ``audit``, because the pack would then include the attachments
     that those queries used, and could not be reproduced.
@@ -120,7 +120,6 @@ def write_pack(audit: AuditContext, directory: Path, *, with_pages: bool = True)
         write_transfer_file(str(directory / SPLIT_VIEWS), audit.split_views.values())
     sums = [f"{_hash(directory / name)}  {name}\n" for name in sorted(_list_files(directory))]
     _write(directory / CHECKSUMS, sums)
-    return summary
 
 
 def _write_records(
@@ -148,16 +147,12 @@ def _create(path: Path) -> TextIO:
     return path.open("x", encoding="utf-8", newline="")
 
 
-def find_pack_differences(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary]:
-    """Regenerate the pack that ``audit`` was loaded from, and compare the result with the pack's files.
-
-    Returns:
-        A message for each missing, unexpected, or modified file, and the regenerated summary.
-    """
+def find_pack_differences(audit: AuditContext, directory: str) -> list[str]:
+    """Regenerate the pack that ``audit`` was loaded from, and describe each file of the pack that differs."""
     with reading(directory), TemporaryDirectory(prefix="quorumseal-") as scratch:
         rebuilt, given = Path(scratch), Path(directory)
         manifest = read_manifest(directory)
-        summary = write_pack(audit, rebuilt, with_pages=bool(manifest.pages))
+        write_pack(audit, rebuilt, with_pages=bool(manifest.pages))
         if manifest.pages and not (rebuilt / PAGES).exists():
             reason = f"Cannot verify the web pages in {shell_quote(directory)} without Jinja"
             raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the agent extra.")
@@ -173,7 +168,7 @@ def find_pack_differences(audit: AuditContext, directory: str) -> tuple[list[str
                 rebuilt / name
             ):
                 differences.append(f"{name} does not match the log")
-    return differences, summary
+    return differences
 
 
 def _list_files(directory: Path, depth: int = 2) -> Iterator[str]:

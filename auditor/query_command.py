@@ -10,10 +10,10 @@ from auditor.log_source import LogSource, SourceOptions, add_source_options, ope
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES, SIGNED
 from auditor.queries.people_report import list_signed
-from auditor.queries.summary import coverage_json, find_gaps
+from auditor.queries.summary import coverage_json, exit_code_for_gaps
 from auditor.screens import draw_coverage, draw_rows
 from quorumseal.audit.rows import AuditRow, write_csv
-from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.errors import UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
@@ -61,7 +61,7 @@ def run(options: Options) -> int:
             draw_coverage(Screen(sys.stderr), audit, at=datetime.now(UTC))
         else:
             _draw(Screen(sys.stdout), list(rows), name, audit, source)
-    return ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
+    return exit_code_for_gaps(audit)
 
 
 def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, source: LogSource) -> None:

@@ -8,6 +8,7 @@ from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
 from auditor.queries.releases_report import releases_in
 from quorumseal.audit.rows import AuditRow, exceptions_in
+from quorumseal.errors import ExitCode
 from quorumseal.frozen import Frozen, Plain, plain
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import is_demo
@@ -64,10 +65,18 @@ def find_gaps(audit: AuditContext) -> list[str]:
     if any(instant is not None and audit.at < instant for instant in (since, until)):
         gaps.append(f"The log ends on {time_text(audit.at)}, before the end of the audit period")
     if audit.has_missing_attachments:
-        gaps.append("This copy lacks some findings or comments, so warnings may be missed. Use an audit pack")
+        problem = "This copy lacks some findings or comments, so warnings may be missed"
+        gaps.append(f"{problem}. Use an audit pack that a member exported while online")
+    if any(violation.code in ("fork", "policy-fork") for violation in audit.violations):
+        gaps.append("The log has more than one history, and this audit covers only one of them")
     if is_demo(audit.state.policy):
         gaps.append("This is a demo organization, in which one person has all the keys")
     return gaps
+
+
+def exit_code_for_gaps(audit: AuditContext) -> ExitCode:
+    """Return the exit code that says whether the queries that have run so far are complete."""
+    return ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
 
 
 def verdict_of(summary: AuditSummary, audit: AuditContext) -> tuple[Severity, str]:

@@ -197,11 +197,26 @@ def test_conflicting_log_exports_yield_a_split_view_proof_that_a_third_party_can
     assert "✓" not in answer.text
     shutil.rmtree("split-view-pack", ignore_errors=True)
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 7
+    queried = run("audit query releases --log split-view-pack --trust trust.json")
+    assert (queried.exit, "more than one history" in queried.text) == (7, True)
     packed = run("audit check split-view-pack --trust trust.json --json").json
     assert (packed["pack_differences"], packed["counts"]["violations"]) == ([], 1)
     assert (
         "has signed two histories" in check(released(), "--against split-view-pack/split-views.transfer").text
     )
+
+
+@pytest.mark.parametrize("command", ["check", "query releases --log", "export pack --log"])
+@pytest.mark.parametrize(
+    ("gap", "period"),
+    [("before the end of the audit period", "--until 2024-02"), ("lacks some findings", "")],
+)
+def test_every_audit_command_exits_with_7_for_the_same_gaps(command: str, gap: str, period: str) -> None:
+    org = released("1.0")
+    if not period:
+        org.attachments.clear()
+    answer = run(f"audit {command} {export_for_audit(org)} {period}")
+    assert (answer.exit, gap in answer.text) == (7, True)
 
 
 def test_comparing_with_an_older_export_passes_and_a_newer_one_makes_the_audit_incomplete() -> None:

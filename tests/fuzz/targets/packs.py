@@ -26,7 +26,9 @@ _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 def _honest_pack() -> dict[str, bytes]:
     options = "--since 2024-01 --until 2024-02"
     with TemporaryDirectory() as directory, chdir(directory):
-        assert run(f"audit export pack {options} --log {export_for_audit(_ORG)}").exit == 0
+        assert (
+            run(f"audit export pack {options} --log {export_for_audit(_ORG)}").exit == 7
+        )  # The log ends earlier.
         files = filter(Path.is_file, Path("pack").rglob("*"))
         return {str(path.relative_to("pack")): path.read_bytes() for path in files}
 

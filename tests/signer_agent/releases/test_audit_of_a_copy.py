@@ -6,8 +6,10 @@ from copy import deepcopy
 
 import pytest
 
+from quorumseal.errors import CoordinatorError
 from quorumseal.frozen import replace
 from quorumseal.rpc.transfer_files import write_transfer_file
+from quorumseal.rpc.transport import LogPage
 from tests.harness.cli_org import CliOrg
 from tests.harness.in_memory_org import ROOT, witnessed_log
 
@@ -47,6 +49,20 @@ def test_neither_a_pack_nor_a_query_is_reported_as_complete_while_the_coordinato
     assert "[log.behind]" in people.run("alice", "audit export again --log pack", exit_code=7).text
     assert "[log.behind]" in people.run("alice", "audit export second", exit_code=7).text
     assert json.loads(people.run("alice", "audit export third --json", exit_code=7).out)["done"] is False
+
+
+@pytest.mark.parametrize("command", ["audit check", "audit query releases", "audit export pack"])
+def test_a_usage_error_from_the_coordinator_only_makes_the_audit_incomplete(
+    people: CliOrg, command: str
+) -> None:
+    def refuse(_: LogPage) -> LogPage:
+        raise CoordinatorError("usage.arguments")
+
+    people.run("alice", "list")
+    people.link.change_page = refuse
+    text = people.run("alice", command, exit_code=7).text
+    assert "could not update its copy of the log" in text
+    assert "The audit ends at entry" in text
 
 
 def test_an_export_of_one_side_of_a_split_view_is_not_reported_as_a_success(people: CliOrg) -> None:
