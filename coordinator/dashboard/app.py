@@ -51,10 +51,7 @@ def make_app(context: ServiceContext, settings: DashboardSettings) -> ASGIApp:
 
 _HANDLERS: Final = {
     "/releases": PageHandlers.releases,
-    "/releases.csv": PageHandlers.spreadsheet,
     "/releases/{product}/{version}": PageHandlers.release,
-    "/releases/{product}/{version}/bundle": PageHandlers.bundle,
-    "/search": PageHandlers.search,
     "/people": PageHandlers.people,
     "/audit": PageHandlers.audit,
     "/size": PageHandlers.size,
@@ -63,7 +60,7 @@ _FILES: Final = {"dashboard.css": "text/css", "dashboard.js": "text/javascript",
 _ERROR_PAGES: Final = {
     NOT_FOUND: (404, "Page not found", "Check the URL, or find the release in the list of releases."),
     BUSY: (503, "The dashboard is busy", "Try again in a moment."),
-    TOO_LARGE: (500, "This page is too large", "To get all the data, run: quorumseal audit export"),
+    TOO_LARGE: (500, "This page is too large", "To get all the data, run: quorumseal audit export pack"),
     "coordinator.not_set_up": (503, "Setup is not complete", "Not all initial signers have signed yet."),
 }
 _INTERNAL_ERROR_PAGE: Final = (

@@ -11,7 +11,7 @@ from coordinator.dashboard.periods import Days
 from coordinator.services.context import ServiceContext
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.replay import index_keys
-from quorumseal.replay.ceremony_state import ceremonies_of, newest_releases, request_in
+from quorumseal.replay.ceremony_state import ceremonies_of, request_in
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.receipts import MAX_REQUEST_AGE, published_targets
@@ -86,21 +86,6 @@ class LogSnapshot:
         names = [*dict.fromkeys(map(self._name_of, requests))]
         is_complete = len(names) <= MAX_RELEASES and max(map(len, found)) <= max_entries
         return names[:MAX_RELEASES], is_complete
-
-    def search(self, text: str) -> Iterator[ReleaseRecord]:
-        """Yield the release that the text names exactly, or else the recent releases that match all words."""
-        words = text.replace("@", " ").split()[:4]
-        if len(words) == 2 and self.history.find(index_keys.requests(words[0], words[1]), newest=1):
-            yield from self.records([(words[0], words[1])])
-            return
-        product = next((word for word in words if word in self._products), None)
-        newest = newest_releases(self.history, MAX_RELEASES, product=product) if words else []
-        for record in self.records((product, version) for _, product, version in newest):
-            people = (event.signer or "" for event in record.timeline)
-            files = (f"{file.name} {file.digest}" for request in record.requests for file in request.files)
-            searchable = " ".join((record.product, record.version, *people, *files)).lower()
-            if all(word.lower() in searchable for word in words):
-                yield record
 
     def _name_of(self, request: str) -> _Name:
         requested = request_in(self.history.find(index_keys.statement(request), newest=1)[0])

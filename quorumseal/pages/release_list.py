@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prepares a list of releases: a row for each release, and the statistics and the bar chart above the list.
+"""Prepares a list of releases: a row for each release, and the statistics above the list.
 
 Rows are small, because an audit keeps all of them in memory.
 """
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from math import ceil
 from statistics import median
 from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
-from quorumseal.record.finding_types import Finding, git_commits
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import EndReason
@@ -62,7 +61,6 @@ class ReleaseRow(Frozen):
     delivery: str
     worst: Finding | None
     more_warnings: int
-    git_commits: tuple[str, ...]
     signed: tuple[str, ...]
     needed: int
     rejected_by: tuple[str, ...]
@@ -133,7 +131,6 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
             found, key=lambda finding: (is_routine(finding), finding.severity is Severity.CLAIM), default=None
         ),
         more_warnings=max(warnings - 1, 0),
-        git_commits=git_commits(found),
         signed=signers_of(request),
         needed=sum(role.threshold for role in request.roles),
         rejected_by=request.ended_by if request.end_reason is EndReason.REJECTED else (),
@@ -174,33 +171,6 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
     return [WaitingRow(release=row_of(record), awaits=step.signers, task=task, until=until)]
 
 
-MAX_BARS: Final = 48
-_MAX_LABELS: Final = 6
-_FLOOR, _HEIGHT, _LOWEST = 104, 96, 2
-"""Heights are in pixels. Widths are percentages, so the chart fits a phone without shrinking its labels."""
-_MIDLINE_MINUTES: Final = (1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720, 1440)
-"""The values, in minutes, that the middle grid line can have. Larger values are rounded up to whole days."""
-
-
-class ChartBar(Frozen):
-    """The position and size of the bar for one release."""
-
-    row: ReleaseRow
-    middle: float
-    width: float
-    top: float
-    height: float
-    has_label: bool
-
-
-class Chart(Frozen):
-    """A bar chart of the time that each release took to be approved, oldest release first."""
-
-    bars: tuple[ChartBar, ...]
-    lines: tuple[tuple[float, timedelta], ...]
-    median_at: float | None
-
-
 class Totals(Frozen):
     """The statistics for all releases in a period."""
 
@@ -212,14 +182,12 @@ class Totals(Frozen):
     stopped: int
     median: timedelta | None
     """The median time to approval, excluding break-glass releases."""
-    chart: Chart | None
 
 
 def add_up(rows: Sequence[ReleaseRow]) -> Totals:
-    """Compute the statistics and the chart for a list of releases."""
-    released = sorted((row for row in rows if row.took is not None), key=lambda row: row.at)
-    regular = [_minutes(row) for row in released if not row.by_break_glass]
-    middle = median(regular) if regular else None
+    """Compute the statistics for a list of releases."""
+    released = [row for row in rows if row.took is not None]
+    regular = [row.took.total_seconds() for row in rows if row.took is not None and not row.by_break_glass]
     return Totals(
         ended=sum(row.has_ended for row in rows),
         released=len(released),
@@ -227,36 +195,5 @@ def add_up(rows: Sequence[ReleaseRow]) -> Totals:
         break_glass=len(released) - len(regular),
         unratified=sum(row.is_provisional for row in released),
         stopped=sum(row.is_stopped for row in released),
-        median=None if middle is None else timedelta(minutes=middle),
-        chart=_draw(released[-MAX_BARS:], middle) if released else None,
-    )
-
-
-def _minutes(row: ReleaseRow) -> float:
-    return (row.took or timedelta()) / timedelta(minutes=1)
-
-
-def _draw(rows: Sequence[ReleaseRow], middle: float | None) -> Chart:
-    longest = max(middle or 0, *map(_minutes, rows))
-    half = next((value for value in _MIDLINE_MINUTES if 2 * value >= longest), 1440 * ceil(longest / 2880))
-    slot, every = 100 / len(rows), ceil(len(rows) / _MAX_LABELS)
-
-    def height(minutes: float) -> float:
-        return _HEIGHT * minutes / (2 * half)
-
-    def bar(number: int, row: ReleaseRow) -> ChartBar:
-        high = max(height(_minutes(row)), _LOWEST)
-        return ChartBar(
-            row=row,
-            middle=(number + 0.5) * slot,
-            width=min(slot * 0.6, 5),
-            top=_FLOOR - high,
-            height=high,
-            has_label=number % every == 0,
-        )
-
-    return Chart(
-        bars=tuple(bar(number, row) for number, row in enumerate(rows)),
-        lines=tuple((_FLOOR - height(value), timedelta(minutes=value)) for value in (0, half, 2 * half)),
-        median_at=None if middle is None else _FLOOR - height(middle),
+        median=timedelta(seconds=median(regular)) if regular else None,
     )

@@ -350,5 +350,4 @@ def test_the_csv_files_have_the_git_commit_and_call_nothing_else_a_commit() -> N
         }
     assert [name for name, table in tables.items() if "commit" in table.replace("git_commit", "")] == []
     with showing(org) as pages:
-        assert f",{commit}\r\n" in pages.get("/releases.csv").html
         assert f"Git commit {commit}" in pages.get("/releases/widget/5.0").text

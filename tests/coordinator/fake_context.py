@@ -6,10 +6,8 @@ from contextlib import contextmanager
 from datetime import datetime
 
 from quorumseal.errors import UserFacingError
-from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
-from quorumseal.rpc.transport import PublishedRelease
 from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.attachments import Attachment
 from tests.harness.in_memory_org import InMemoryOrg
@@ -57,7 +55,3 @@ class FakeContext:
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         return {digest: self.org.attachments[digest] for digest in self.org.attachments.keys() & digests}
-
-    def published(self, request: str) -> PublishedRelease:
-        bundle = self.org.bundle(load_ceremony(self.org.store, request).request)
-        return PublishedRelease(bundle_name="widget.quorumseal.json", bundle=bundle, status=b"", places=())

@@ -45,7 +45,6 @@ PATHS = (
     "/releases/widget/2.1",
     "/people",
     "/audit",
-    "/search?find=dan",
     "/nothing",
 )
 

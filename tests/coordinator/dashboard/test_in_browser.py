@@ -63,7 +63,7 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
         browser.new_context(bypass_csp=True, viewport={"width": 320, "height": 700}) as context,
     ):
         page = context.new_page()
-        for path in (*HOSTILE_PATHS, f"/search?find={HOSTILE[2]}"):
+        for path in HOSTILE_PATHS:
             page.goto(pages.url(path))
             assert (page.evaluate("window.ran"), page.evaluate(OVERFLOWS)) == (None, False), path
             assert "window.ran" in page.inner_text("main")

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the content of the dashboard's pages."""
 
-import json
 import re
 from pathlib import Path
 
@@ -41,7 +40,7 @@ from tests.harness.publishers import with_targets
             "/releases",
             "Approved 5 of 6 completed Approved with warnings 1 of 5 Break-glass releases 1 not ratified",
         ),
-        ("/releases", "3 h 05 median of 4 regular releases"),
+        ("/releases", "Median time to approval 3 h 05 for 4 regular releases"),
         ("/releases", "widget 2.2 Rejected No signed findings rejected by carol"),
         ("/releases", "widget 1.0 Approved 7 files changed alice, carol 1 Feb 4 h 05"),
         ("/releases?until=2024-01", "No release requests were completed"),
@@ -62,10 +61,6 @@ from tests.harness.publishers import with_targets
         ("/releases?since=2024-02-02&until=2024-02-04", "2 Feb 2024 to 4 Feb 2024"),
         ("/releases?since=2024-02-02&until=2024-02-04", "Approved 1 of 1 completed"),
         ("/audit?until=2024-01", "The coordinator reports no exceptions"),
-        ("/search?find=widget@2.1", "Results 1"),
-        ("/search?find=bob", "Results 1 Release Outcome Findings Approved by Date Took widget 2.3"),
-        ("/search?find=0814305f8cfb", "Results 1 Release Outcome Findings Approved by Date Took widget 2.4"),
-        ("/releases.csv", "widget@2.0,approved,no,alice carol,1,425"),
     ],
 )
 def test_each_page_shows_the_expected_text_for_a_month_of_activity(
@@ -150,7 +145,7 @@ def test_quoted_code_is_shown_only_behind_a_sign_in_and_request_digests_are_neve
     asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
-            everything = "".join(pages.get(path).html for path in (*HOSTILE_PATHS, "/search?find=widget"))
+            everything = "".join(pages.get(path).html for path in HOSTILE_PATHS)
         shown = ("postinstall" in everything, asked.digest[7:] in everything)
         assert (SCRIPT.message in everything, *shown) == (True, behind_sign_in, False)
 
@@ -186,19 +181,11 @@ def test_every_link_resolves_and_no_page_has_inline_code_or_server_paths(month: 
     assert not re.search(rf"`|⟨|<style|style=|<script>|{re.escape(str(Path.cwd()))}", html)
 
 
-def test_a_bundle_is_served_as_a_download_and_a_missing_one_is_a_404(month: DashboardHarness) -> None:
-    bundle = month.get("/releases/widget/2.0/bundle")
-    assert bundle.headers["Content-Disposition"].startswith("attachment")
-    assert json.loads(bundle.html)
-    assert month.get("/releases/widget/2.4/bundle").status == 404
-
-
 @pytest.mark.slow
 def test_a_month_with_too_many_releases_shows_no_totals_or_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coordinator.dashboard.queries.MAX_RELEASES", 3)
     with showing(busy_month()) as pages:
         releases, audit = pages.get("/releases").text, pages.get("/audit").text
-        assert pages.get("/releases.csv").status == 500
     assert ("too many" in releases, " completed" in releases) == (True, False)
     assert ("too many" in audit, "coordinator reports" in audit, "None found" in audit) == (
         True,
@@ -226,7 +213,7 @@ def test_labels_keep_their_capitals_and_a_fast_approval_does_not_take_no_time() 
     with showing(org) as pages:
         people, releases = pages.get("/people").text, pages.get("/releases").text
     assert "Status URL" in people
-    assert "under 1 min median of 1 regular release" in releases
+    assert "under 1 min for 1 regular release" in releases
     assert "2 of 2 the end of the veto window 10 min" in releases
 
 

@@ -87,7 +87,6 @@ def test_a_request_with_an_unknown_host_header_is_refused(month: DashboardHarnes
         ("GET", "/audit?since=2024-13", 404),
         ("GET", "/audit?until=2024-Q5", 404),
         ("GET", "/audit?since=2024-01-31T09:00Z", 404),
-        ("GET", "/search?find=%00+%ed%a0%80%3Cscript%3E", 200),
     ],
 )
 def test_only_read_methods_are_allowed_and_every_response_has_the_security_headers(

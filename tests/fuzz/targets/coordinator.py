@@ -348,9 +348,8 @@ def read_route(data: bytes) -> bool:
 def routes() -> Iterator[bytes]:
     headers = b"\nhost: localhost:7446\norigin: %b\n" % _PAGE.encode()
     for address in (
-        *("/", "/static/icon.svg", "/size", "/people", "/audit", "/releases?since=2024-01", "/releases.csv"),
-        *("/releases/widget/2.0", "/releases/widget/1.0/bundle", "/search?find=widget@1.0"),
-        f"/search?find={MARKUP.replace(' ', '+')}",
+        *("/", "/static/icon.svg", "/size", "/people", "/audit", "/releases?since=2024-01"),
+        "/releases/widget/2.0",
         f"/phone/invitations/{key('dan/invitation').id.removeprefix('sha256:')}",
     ):
         yield b"GET %b%b\n" % (address.encode(), headers)
