@@ -98,8 +98,8 @@ def _draw(
         screen.say(Severity.CRITICAL, f"{proof} proves a split view to anyone who has a copy of the log.")
     draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
-    if (start := Path(directory, PAGES, "index.html")).exists():
-        screen.command("To read the pack, open this file in a browser:", shell_quote(str(start)))
+    start = Path(directory, PAGES, "index.html")
+    screen.command("To read the pack, open this file in a browser:", shell_quote(str(start)))
     own = LogSource(copy=directory, trust=source.trust, home=source.home, period=Period())
     screen.command(
         "To verify the pack (other people must add their own --trust):", own.command("audit check")

@@ -4,8 +4,6 @@
 An audit pack is a directory that contains the whole log and the reports for one period. The pack itself is
 not signed. A pack's files are a deterministic function of its log, its attachments, and its manifest, so a
 pack is verified by regenerating it and comparing every byte.
-
-The pack also contains static web pages if Jinja, which renders the pages, is installed.
 """
 
 import hashlib
@@ -47,22 +45,11 @@ _MAX_UNEXPECTED_FILES: Final = 100
 
 
 class PackManifest(Document):
-    """The options that a pack was exported with, which are needed to regenerate the pack."""
+    """The period that a pack was exported for, which is needed to regenerate the pack."""
 
     TYPE = "https://quorumseal.dev/audit-pack/v1"
 
     period: Inline[Period]
-    pages: bool | None = None
-    """True if the pack contains web pages, which requires Jinja."""
-
-
-def find_page_writer(audit: AuditContext, directory: Path) -> "PackPageWriter | None":
-    """Return a writer for a pack's web pages, or None if they cannot be rendered."""
-    try:
-        from auditor.pack_pages import PackPageWriter
-    except ModuleNotFoundError:  # Jinja is not part of the base installation.
-        return None
-    return PackPageWriter(audit, directory)
 
 
 def read_manifest(directory: str) -> PackManifest:
@@ -81,25 +68,24 @@ def read_pack(directory: str) -> Iterator[Item]:
         yield from read_transfer_file(str(forks))
 
 
-def write_pack(audit: AuditContext, directory: Path, *, with_pages: bool = True) -> None:
+def write_pack(audit: AuditContext, directory: Path) -> None:
     """Write an audit pack into an empty directory.
 
     The caller must not have run any queries on ``audit``, because the pack would then include the attachments
     that those queries used, and could not be reproduced.
     """
+    from auditor.pack_pages import PackPageWriter  # Only packs need Jinja, which is an optional dependency.
+
     results = run_exception_queries(audit)
-    summary = summarize(audit, results)
-    pages = find_page_writer(audit, directory / PAGES) if with_pages else None
-    manifest = PackManifest(period=audit.period, pages=None if pages is None else True)
-    _write(directory / MANIFEST, [write_file(manifest).decode()])
+    summary, pages = summarize(audit, results), PackPageWriter(audit, directory / PAGES)
+    _write(directory / MANIFEST, [write_file(PackManifest(period=audit.period)).decode()])
     _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
     releases = _write_records(audit, directory / "records.jsonl", summary.releases, pages)
     known = {**results, "releases": releases}
     for name, (query, run_query) in QUERIES.items():
         rows = known[name] if name in known else run_query(audit)
         _write(directory / "tables" / f"{name}.csv", write_csv(query.columns.split(), rows))
-    if pages is not None:
-        pages.finish(summary)
+    pages.finish(summary)
     for ceremony in audit.committed(audit.ceremonies(index_keys.COMMITS)):
         if ceremony.is_witnessed:
             # A version can have two bundles with the same file name. `verify` finds a bundle by that name, so
@@ -123,7 +109,7 @@ def write_pack(audit: AuditContext, directory: Path, *, with_pages: bool = True)
 
 
 def _write_records(
-    audit: AuditContext, path: Path, total: int, pages: "PackPageWriter | None"
+    audit: AuditContext, path: Path, total: int, pages: "PackPageWriter"
 ) -> Iterator[AuditRow]:
     """Write each release's record and yield its table row, so that each record is built only once."""
     show = count_meter("Writing records")
@@ -131,8 +117,7 @@ def _write_records(
         for done, release in enumerate(releases_in(audit), 1):
             record = record_of(release, audit)
             file.write(json.dumps(plain(record)) + "\n")
-            if pages is not None:
-                pages.add(record)
+            pages.add(record)
             yield describe_release(release, record, audit)
             show(done, total)
 
@@ -151,11 +136,7 @@ def find_pack_differences(audit: AuditContext, directory: str) -> list[str]:
     """Regenerate the pack that ``audit`` was loaded from, and describe each file of the pack that differs."""
     with reading(directory), TemporaryDirectory(prefix="quorumseal-") as scratch:
         rebuilt, given = Path(scratch), Path(directory)
-        manifest = read_manifest(directory)
-        write_pack(audit, rebuilt, with_pages=bool(manifest.pages))
-        if manifest.pages and not (rebuilt / PAGES).exists():
-            reason = f"Cannot verify the web pages in {shell_quote(directory)} without Jinja"
-            raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the agent extra.")
+        write_pack(audit, rebuilt)
         expected = sorted(_list_files(rebuilt))
         known = set(expected)
         unexpected = islice((name for name in _list_files(given) if name not in known), _MAX_UNEXPECTED_FILES)

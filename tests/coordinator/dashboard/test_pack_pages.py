@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the dashboard pages in an audit pack, and that an audit also works without Jinja."""
+"""Tests the dashboard pages in an audit pack, and that only packs need Jinja."""
 
 import sys
 from pathlib import Path
@@ -35,14 +35,12 @@ def test_audit_pack_pages_have_no_scripts_and_a_modified_page_is_detected(export
     assert "pages/index.html does not match the log" in run(CHECK).text
 
 
-def test_without_the_dashboard_module_a_pack_has_no_pages_and_one_with_pages_is_refused(
+def test_without_jinja_a_pack_is_refused_but_a_log_export_is_audited(
     export: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run(export)
-    with monkeypatch.context() as without:
-        without.setitem(sys.modules, "auditor.pack_pages", None)
-        assert run(CHECK).code == "pack.unknown"
-        assert run(export.replace("pack", "plain")).exit == 0
-        checked = run(CHECK.replace("pack", "plain"))
-    assert not Path("plain/pages").exists()
-    assert (run(CHECK.replace("pack", "plain")), checked.code) == (checked, None)
+    for module in ("auditor.pack_pages", "quorumseal.pages.rendering"):
+        monkeypatch.delitem(sys.modules, module)
+    monkeypatch.setitem(sys.modules, "jinja2", None)
+    assert run(CHECK).code == "usage.install"
+    assert "1 exception" in run("audit check log --trust trust.json").text
