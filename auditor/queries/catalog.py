@@ -48,10 +48,6 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
         list_violations,
     ),
     **EXCEPTION_QUERIES,
-    "extensions": (
-        AuditQuery("Deadlines that were extended", "extension", "extensions", "release signer deadline"),
-        releases_report.list_extensions,
-    ),
 }
 SIGNED: Final = AuditQuery("Everything that a signer or a key has signed", "signature", "signatures",
                       "signer type release needed_for_quorum key")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for releases, and for the approvals, rejections, and extensions that signers gave."""
+"""Queries for releases, and for the approvals and rejections that signers gave."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -23,13 +23,12 @@ from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, release_name
 from quorumseal.replay.escalation import find_regular
 from quorumseal.rules.release_validity import validity_of
-from quorumseal.statements.notes import Extension, find_ticket
+from quorumseal.statements.notes import find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
 from quorumseal.terminal.csv_output import Cell
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
-from quorumseal.terminal.times import time_text
 
 
 class DatedRelease(Frozen):
@@ -182,20 +181,3 @@ def list_self_approvals(audit: AuditContext) -> Iterator[AuditRow]:
                     "end_reason": end_reason_cell(ceremony),
                 }
                 yield replace(describe_ceremony(ceremony, audit, message, Severity.FACT, **cells), at=at)
-
-
-def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each extension of a request's deadline."""
-    for ceremony in audit.ceremonies(AuditIndexKey.EXTENSION):
-        for declaration in ceremony.declared:
-            if isinstance(statement := declaration.declaration, Extension) and audit.period.has(
-                declaration.at
-            ):
-                deadline = f"the deadline for {request_text(ceremony.request)}"
-                message = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
-                cells: dict[str, Cell] = {
-                    "release": ceremony.release,
-                    "signer": statement.signer,
-                    "deadline": statement.deadline,
-                }
-                yield AuditRow(at=declaration.at, message=message, cells=cells)

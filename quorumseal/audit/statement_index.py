@@ -11,7 +11,6 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
 from quorumseal.statements.notes import (
     DecisionNotes,
-    Extension,
     Receipt,
     RequestNotes,
     attachments_of,
@@ -27,7 +26,6 @@ class AuditIndexKey(StrEnum):
     BREAK_GLASS = "audit break-glass"
     WAIVER = "audit waiver"
     LIFT = "audit lift"
-    EXTENSION = "audit extension"
     RECEIPT = "audit receipt"
 
 
@@ -56,7 +54,6 @@ def audit_keys_of(statement: Statement) -> list[AuditIndexKey]:
     applies = {
         AuditIndexKey.DECISION: isinstance(statement, Decision),
         AuditIndexKey.REJECTION: isinstance(statement, Rejection),
-        AuditIndexKey.EXTENSION: isinstance(statement, Extension),
         AuditIndexKey.RECEIPT: isinstance(statement, Receipt),
         AuditIndexKey.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
         AuditIndexKey.WAIVER: request is not None and bool(request.waivers),

@@ -86,9 +86,6 @@ def test_audit_check_lists_every_exception_in_the_period(quarter: InMemoryOrg) -
     assert answer.exit == 3
     assert "A request can waive the scan check" in answer.text
     assert "Revoke dan's signing key" in answer.text.partition("Routine policy changes")[2]
-    assert [row["message"] for row in ask(quarter, "extensions")] == [
-        "rita extended the deadline for widget@1.1 to 13 Jan 2024, 09:02 UTC"
-    ]
     assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
 
