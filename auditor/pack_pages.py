@@ -54,7 +54,7 @@ class PackPageWriter:
         )
         releases = sorted(self._rows.values(), key=lambda row: row.at, reverse=True)
         self._write("releases", period=period[0].upper() + period[1:], rows=releases, totals=add_up(releases))
-        self._write("people", page=OrganizationView(audit.state, audit.store))
+        self._write("people", page=OrganizationView(audit.state))
         (self._directory / "dashboard.css").write_bytes((STATIC / "dashboard.css").read_bytes())
 
     def _write(self, name: str, **values: object) -> None:

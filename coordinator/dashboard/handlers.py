@@ -61,7 +61,7 @@ class PageHandlers:
 
     def people(self) -> Response:
         """Render the signers and rules of the active policy."""
-        return self._page("people", page=OrganizationView(self._snapshot.state, self._snapshot.history))
+        return self._page("people", page=OrganizationView(self._snapshot.state))
 
     def audit(self) -> Response:
         """Render the selected period's exceptions, which the same queries find as in ``audit check``."""

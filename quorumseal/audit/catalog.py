@@ -4,7 +4,7 @@
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from quorumseal.audit import deliveries_report, keys_report, policies_report, warnings_report
+from quorumseal.audit import deliveries_report, keys_report, logs_report, policies_report, warnings_report
 from quorumseal.audit import exceptions_report as exceptions
 from quorumseal.audit.rows import AuditRow
 from quorumseal.audit.scope import AuditScope
@@ -39,7 +39,7 @@ EXCEPTION_QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditScope], Iter
     "logs": (
         AuditQuery("New logs that were started, and what they omitted", "new log", "new logs",
               "origin signers omitted", "New logs"),
-        policies_report.list_new_logs,
+        logs_report.list_new_logs,
     ),
     "break-glass": (
         AuditQuery("Break-glass requests, their ratifications, and their reports", "break-glass request",

@@ -12,6 +12,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import EndReason, release_name
 from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.notes import RequestDeclaration
 from quorumseal.terminal.formatting import count_text, names_text
@@ -91,6 +92,11 @@ def release_in(statement: Statement, history: LogHistory) -> str | None:
     """Return the PRODUCT@VERSION that a statement refers to, or None if its request is not in the log."""
     request = statement if isinstance(statement, Request) else find_request(request_of(statement), history)
     return None if request is None else release_name(request)
+
+
+def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
+    """Return the names of the policy administrators who signed a policy."""
+    return tuple(sorted({listed.signer.name for listed in logged.root.signers_of(logged.signed.policy)}))
 
 
 def warnings_text(codes: Collection[str]) -> str:

@@ -1,59 +1,139 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for the history of the organization's policies and logs."""
+"""Queries for the history of the policy, which separate relaxed controls from routine changes.
 
-from collections.abc import Iterator
-from itertools import pairwise, zip_longest
+Before administrators sign a proposal, they are warned about every change that gives anyone authority. An
+auditor needs a narrower list, because people join, keys rotate, and products are added all the time. Routine
+changes are still listed in full, so that an auditor can compare them with the organization's own records.
 
-from quorumseal.audit.formatting import find_request, request_text
+A marked change is routine only if this module says so. A new kind of change is therefore an exception by
+default, and cannot be used to relax a control unnoticed.
+
+If the administrators add an attacker's key, or a product with a weak rule, ``audit check`` lists the change
+as routine and can exit with 0.
+"""
+
+import re
+from collections.abc import Iterator, Set
+from itertools import zip_longest
+from typing import Final
+
+from quorumseal.audit.formatting import signers_of
+from quorumseal.audit.logs_report import outcomes_before
 from quorumseal.audit.rows import AuditRow
 from quorumseal.audit.scope import AuditScope
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Outcome, heads_of
-from quorumseal.messages.policy_history import describe_policies, signers_of
+from quorumseal.kernel.policy import ReleaseKey, Rule
+from quorumseal.kernel.signers import Signer
+from quorumseal.messages.formatting import all_of
+from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_warnings import notice_texts
+from quorumseal.policy.policy_diff import compare_policies, is_weaker_rule, requires_less
+from quorumseal.policy.report_types import PolicyChange
 from quorumseal.policy.threshold_keys import find_weak_keys
 from quorumseal.record.severity import Severity
-from quorumseal.replay import index_keys
-from quorumseal.replay.outcome_list import InheritedOutcomes, list_outcomes
-from quorumseal.replay.policy_lookup import LoggedPolicy, all_logs, is_planned_log
-from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.replay.policy_lookup import LoggedPolicy
+from quorumseal.statements.policy_settings import PolicySettings, Target, settings_of, threshold_keys_of
+from quorumseal.terminal.formatting import count_text
+
+_ROUTINE: Final = frozenset({
+    "signer_added", "key_added", "passkey_added", "root_key_added", "second_key_added", "second_key_replaced",
+    "publisher_removed", "ci_added",
+})  # fmt: skip
+_REPORTED_SEPARATELY: Final = frozenset({"log", "key_unblocked"})
+"""The reports on new logs and on lost keys already list these changes."""
 
 
 def list_policies(audit: AuditScope) -> Iterator[AuditRow]:
     """Yield a row for each policy, with its changes. A policy that relaxes a control is an exception."""
-    revived = {
-        new.policy.digest: [*_revived_keys(old, new, audit)] for old, new in pairwise(audit.policies())
-    }
-    for described in describe_policies(audit.policies(), audit.owners):
-        policy = replace(described, relaxed=(*described.relaxed, *revived.get(described.digest, ())))
-        if audit.period.has(policy.at):
-            yield AuditRow(
-                at=policy.at,
-                severity=Severity.WARNING if policy.relaxed else Severity.FACT,
-                message=policy.message,
-                details=policy.details,
-                cells={
-                    "signers": policy.signers,
-                    "relaxed_controls": policy.relaxed,
-                    "routine_changes": policy.routine,
-                    "digest": policy.digest,
-                },
-            )
+    old, former, targets = None, set[str](), set[Target]()
+    last_holders: dict[str, frozenset[str]] = {}
+    for new in audit.policies():
+        if isinstance(settings := settings_of(new.policy), PolicySettings):
+            targets.update(settings.targets or ())
+        relaxed, routine = list[str](), list[str]()
+        what = "changed the policy"
+        if old is not None:
+            for change in compare_policies(old.root, old.policy, new.root, new.policy, audit.owners):
+                is_relaxed = change.weakens and _relaxes_control(change, old, new, former, targets)
+                (relaxed if is_relaxed else routine).append(change_text(change))
+            relaxed += _revived_keys(old, new, audit)
+        else:
+            created = f"created the organization {new.root.organization}"
+            what = "signed the earliest policy in this copy" if new.policy.history else created
+        # A product's last holders are remembered, so removing its key first does not hide a weaker successor.
+        shared = threshold_keys_of(new.policy)
+        for product in sorted(product for listed in new.policy.release_keys for product in listed.products):
+            holders = shared[product].holders if product in shared else frozenset()
+            if dropped := sorted(last_holders.get(product, holders) - holders):
+                relaxed.append(f"The release key of {product} no longer needs a share of {all_of(dropped)}.")
+            last_holders[product] = holders
+        if audit.period.has(new.entry.at):
+            yield _describe(new, what, tuple(relaxed), tuple(routine))
+        old = new
+        former.update(product for rule in new.policy.rules for product in rule.products)
+        former.update(listed.key.id for listed in new.policy.release_keys)
 
 
-def list_weak_keys(audit: AuditScope) -> Iterator[AuditRow]:
-    """Yield a row for each threshold key that had fewer holders than its release rule had roles.
+def _describe(
+    logged: LoggedPolicy, what: str, relaxed: tuple[str, ...], routine: tuple[str, ...]
+) -> AuditRow:
+    """Build the row for a policy. ``what`` says what its signers did, if they relaxed no control."""
+    signers, also = signers_of(logged), "Also: " if relaxed else ""
+    return AuditRow(
+        at=logged.entry.at,
+        severity=Severity.WARNING if relaxed else Severity.FACT,
+        message=f"{all_of(signers)} {'relaxed a control in the policy' if relaxed else what}",
+        details=(*relaxed, *(also + change for change in routine)),
+        cells={
+            "signers": signers,
+            "relaxed_controls": relaxed,
+            "routine_changes": routine,
+            "digest": logged.policy.digest,
+        },
+    )
 
-    Every policy that was active during the period counts. A row has the time of the first such policy.
+
+def _relaxes_control(
+    change: PolicyChange, old: LoggedPolicy, new: LoggedPolicy, former: Set[str], targets: Set[Target]
+) -> bool:
+    """Return whether a marked change is an exception.
+
+    ``former`` has the product names and the release key IDs of all earlier policies. ``targets`` has the
+    targets of those policies and of the new one.
     """
-    policies, reported = [*audit.policies()], set[str]()
-    for logged, successor in zip_longest(policies, policies[1:]):
-        is_active = audit.period.overlaps(logged.entry.at, successor.entry.at if successor else None)
-        for weak in find_weak_keys(logged.policy) if is_active else ():
-            if (message := notice_texts([weak])[0].partition(". ")[0]) not in reported:
-                reported.add(message)
-                cells = {name: str(fact) for name, fact in weak.facts.items()}
-                yield AuditRow(at=logged.entry.at, severity=Severity.WARNING, message=message, cells=cells)
+    match change.kind, change.facts:
+        case "rule_added", {"new": Rule(action=action), "products": [*added]}:
+            # A product that was removed is not new. Otherwise, two routine changes could weaken its rule.
+            return action.releases and not former.isdisjoint(added)
+        case "release_key_added", {"key": ReleaseKey(key=key)}:
+            # Other tools still trust a former key. A new product with a weak rule must not take it over.
+            return key.id in former
+        case "target_added", {"new": Target(product=product, location=str(location))}:
+            # A product with a weak rule must not publish where users get another product.
+            taken = {_package_of(own.location) for own in targets if own.location and own.product != product}
+            return _package_of(location) in taken
+        case "target_added", _:
+            return False
+        case "rule_changed", {"old": Rule() as was, "new": Rule() as now}:
+            # More requesters, such as a CI job, still need the same approvals.
+            return is_weaker_rule(now.action, replace(was, requesters=was.requesters | now.requesters), now)
+        case "signer", {"old": Signer() as before, "new": Signer() as after}:
+            return before.machine != after.machine
+        case "root", _:
+            return requires_less(old.root.quorum, new.root.quorum)
+        case "witnesses", _:
+            return new.policy.log.threshold < old.policy.log.threshold
+        case "status_url", {"old": "none"}:
+            return False
+        case _:
+            return change.kind not in _ROUTINE | _REPORTED_SEPARATELY
+
+
+def _package_of(location: str) -> tuple[str, str]:
+    """Return a location's kind and the last part of its name, so that another spelling cannot disguise it."""
+    kind, _, name = location.lower().partition(" ")[0].partition(":")
+    return kind, re.sub(r"\.git\b|[._-]", "", name).rstrip("/").rpartition("/")[2]
 
 
 def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditScope) -> Iterator[str]:
@@ -72,46 +152,21 @@ def _revived_keys(old: LoggedPolicy, new: LoggedPolicy, audit: AuditScope) -> It
 
 def _covered_by_cutoffs(logged: LoggedPolicy, audit: AuditScope) -> dict[str, set[Outcome]]:
     """Return the outcomes for which each revoked key counts. Of two cutoffs, the earlier one applies (V4)."""
-    heads = heads_of(outcomes := _outcomes_before(logged.position + 1, audit))
+    heads = heads_of(outcomes := outcomes_before(logged.position + 1, audit))
     cutoffs = ((heads.index(key.good_until), key.id) for key in logged.policy.revoked_keys)
     return {key: set(outcomes[:count]) for count, key in sorted(cutoffs, reverse=True)}
 
 
-def _outcomes_before(position: int, audit: AuditScope) -> tuple[Outcome, ...]:
-    """Return the outcomes of the log that was current just before a position, inherited ones first."""
-    first = audit.store.find(index_keys.LOGS, newest=1, before=position)[0]
-    return list_outcomes(InheritedOutcomes.of(first), audit.store, position)
+def list_weak_keys(audit: AuditScope) -> Iterator[AuditRow]:
+    """Yield a row for each threshold key that had fewer holders than its release rule had roles.
 
-
-def list_new_logs(audit: AuditScope) -> Iterator[AuditRow]:
-    """Yield a row for each new log that replaced an earlier log.
-
-    A new log is the way to recover from data loss, and to retire old releases, but it could also be used to
-    erase history. Recovery always changes the log's key, and never has a reason to omit anything. A planned
-    log keeps the key, and is routine.
+    Every policy that was active during the period counts. A row has the time of the first such policy.
     """
-    for new in all_logs(audit.store)[1:]:
-        if not audit.period.has(new.entry.at):
-            continue
-        before, after = (set(_outcomes_before(end, audit)) for end in (new.position, new.position + 1))
-        omitted = {outcome.commit for outcome in before - after}
-        commits = (logged.entry for logged in audit.store.find(index_keys.COMMITS, before=new.position))
-        requests = (find_request(entry.ceremony, audit.store) for entry in commits if entry.digest in omitted)
-        dropped = [request_text(request) for request in requests if request]
-        previous = LoggedPolicy.of(audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0])
-        is_planned = is_planned_log(previous.policy, new.policy)
-        verb = "retires" if is_planned else "omits"
-        details = [f"The new log {verb} {names_text(dropped)}"] if dropped else []
-        usual_severity = Severity.FACT if is_planned else Severity.WARNING
-        what = "a planned new log" if is_planned else "a new log; the old log may have continued"
-        yield AuditRow(
-            at=new.entry.at,
-            severity=Severity.CRITICAL if dropped and not is_planned else usual_severity,
-            message=f"{names_text(signers_of(new))} started {what}",
-            details=tuple(details),
-            cells={
-                "origin": new.policy.log.origin,
-                "signers": signers_of(new),
-                "omitted": tuple(dropped),
-            },
-        )
+    policies, reported = [*audit.policies()], set[str]()
+    for logged, successor in zip_longest(policies, policies[1:]):
+        is_active = audit.period.overlaps(logged.entry.at, successor.entry.at if successor else None)
+        for weak in find_weak_keys(logged.policy) if is_active else ():
+            if (message := notice_texts([weak])[0].partition(". ")[0]) not in reported:
+                reported.add(message)
+                cells = {name: str(fact) for name, fact in weak.facts.items()}
+                yield AuditRow(at=logged.entry.at, severity=Severity.WARNING, message=message, cells=cells)

@@ -1,24 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prepares the page that shows the organization's signers, rules, and policy history."""
+"""Prepares the page that shows the organization's signers and rules."""
 
 from collections.abc import Iterator
-from itertools import pairwise
-from typing import Final
 
-from quorumseal.audit.rows import AuditRow
 from quorumseal.frozen import Frozen
 from quorumseal.messages.formatting import all_of, key_text, rule_text
-from quorumseal.messages.policy_history import describe_policies
 from quorumseal.messages.policy_summary import Line, describe_settings
-from quorumseal.policy.key_and_release_history import owners_in
-from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
-from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.policy_lookup import all_policies, is_planned_log
 from quorumseal.replay.stops import witness_owner
 from quorumseal.statements.policy_settings import EVERYONE
-
-MAX_CHANGES: Final = 50
 
 
 class Member(Frozen):
@@ -33,11 +23,10 @@ class Member(Frozen):
 
 
 class OrganizationView:
-    """The active policy and its most recent changes."""
+    """The active policy, arranged for the people template."""
 
-    def __init__(self, state: LogState, history: LogHistory) -> None:
+    def __init__(self, state: LogState) -> None:
         self._state, self.expires = state, state.policy.expires
-        self.changes = list(_note_policies(history))[::-1][:MAX_CHANGES]
 
     def members(self) -> Iterator[Member]:
         """Yield a row for each signer in the policy."""
@@ -65,22 +54,3 @@ class OrganizationView:
     def settings(self) -> list[Line]:
         """Return descriptions of the policy settings that apply to all products."""
         return list(describe_settings(self._state.root, self._state.policy))
-
-
-def _note_policies(history: LogHistory) -> Iterator[AuditRow]:
-    """Yield a note for each policy, oldest first. Relaxed controls and recovery logs are warnings."""
-    policies = all_policies(history)
-    recoveries = {
-        new.policy.digest
-        for old, new in pairwise(policies)
-        if old.policy.log.origin != new.policy.log.origin and not is_planned_log(old.policy, new.policy)
-    }
-    for policy in describe_policies(policies, owners_in(policies)):
-        is_recovery = policy.digest in recoveries
-        yield AuditRow(
-            at=policy.at,
-            severity=Severity.WARNING if policy.relaxed or is_recovery else Severity.FACT,
-            message=f"{policy.message}, and started a recovery log" if is_recovery else policy.message,
-            details=policy.details,
-            cells={},
-        )

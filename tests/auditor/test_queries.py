@@ -10,7 +10,6 @@ from auditor.queries.catalog import QUERIES
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.pages.organization import OrganizationView
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
@@ -229,8 +228,6 @@ def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
     org.cosign_checkpoint()
     assert explained(org).keys() == exceptions
     assert len(ask(org, "logs")) == 1
-    notes = OrganizationView(org.state, org.store).changes
-    assert any(note.severity is Severity.WARNING for note in notes) == bool(exceptions)
 
 
 def test_missing_findings_make_a_log_audit_incomplete_and_fail_an_audit_pack() -> None:

@@ -53,7 +53,7 @@ from tests.harness.publishers import with_targets
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
         ("/releases/widget/2.2", "Security 0 of 1 No one approved"),
         ("/people", "alice engineering administrator, witness "),
-        ("/people", "alice and bob relaxed a control in the policy 9 Feb Change the release rule"),
+        ("/audit", "alice and bob relaxed a control in the policy 9 Feb Change the release rule"),
         ("/audit", "The coordinator reports 3 exceptions"),
         ("/audit", "in February 2024 ← January 2024 All of Q1 2024"),
         ("/audit?since=2024-Q1&until=2024-Q1", "in Q1 2024"),
