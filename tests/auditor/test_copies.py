@@ -150,7 +150,7 @@ def change_reason(pack: Path) -> None:
         (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not match"),
         (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not match"),
         (rewrite("records.jsonl", "approved", "revoked"), "records.jsonl does not match"),
-        (rewrite("manifest.json", "2024-01-01", "2024-01-09"), "tables/releases.csv does not match"),
+        (rewrite("manifest.json", "2024-01-01", "2024-01-09"), "quorumseal.json does not belong"),
         (
             rewrite("bundles/5/widget@1.0.quorumseal.json", "09:01", "09:02"),
             "5/widget@1.0.quorumseal.json does not match",
