@@ -3,5 +3,5 @@
 
 The directory holds the settings (``agent.toml``), the pinned root of trust (``agent-trust.json``), the
 replica of the log, and usually the keys. ``home.AgentHome`` locates these files, and reads and writes the
-first two. ``autostart`` configures the operating system to start a home's agent at login.
+first two.
 """

@@ -6,13 +6,13 @@ from the state that is saved in the agent home directory.
 """
 
 import sys
-from argparse import ArgumentParser, BooleanOptionalAction
+from argparse import ArgumentParser
 from contextlib import ExitStack
 from math import inf
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
-from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
+from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
@@ -85,7 +85,6 @@ class Options(AgentOptions, YesOption, KeySelectionOptions):
     line: str | None
     code: str | None
     no_wait: bool
-    at_login: bool | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -95,7 +94,6 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_key_options(parser)
     parser.add_argument("--code", help="join only if the verification code matches this one from a colleague")
     parser.add_argument("--no-wait", action="store_true", help="do not wait for the other initial signers")
-    parser.add_argument("--at-login", action=BooleanOptionalAction, help="start your agent when you log in")
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -126,11 +124,11 @@ def run(options: Options) -> int:
         state = agent.sync()
         if options.code is not None:
             check_any_code(options.code, agent)
-        if options.at_login or (options.at_login is None and is_first_time and not options.yes):
-            _offer_login(agent, screen, asks=not options.at_login)
         if is_resuming and not (is_first_time or options.json):
             screen.command("If you have a new invitation, run:", home.command("join -"))
         _report_joined(agent, state, screen, is_invited=sent is not None, as_json=options.json)
+        if is_first_time and not (is_air_gapped or options.json):
+            screen.command("To have your agent check the log continuously:", home.command("agent run"))
     return ExitCode.DONE
 
 
@@ -233,23 +231,6 @@ def _sign_new_log(agent: Agent, options: Options) -> int | None:
 def _find_new_logs(agent: Agent) -> list[Proposal]:
     proposed = open_proposals(agent.transport.get_pending(), agent)
     return [proposal for proposal in proposed if proposal.policy.log.origin != agent.state.policy.log.origin]
-
-
-def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
-    from signer_agent.home.autostart import can_start_at_login, start_at_login
-
-    if asks:
-        if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():
-            return
-        screen.line("Start your agent when you log in? It checks the coordinator, and approves nothing.")
-        if not is_confirmed("start the agent at login", otherwise="skip"):
-            return
-    try:
-        service_file = shell_quote(str(start_at_login(agent.home)))
-        screen.say(Severity.FACT, f"Your agent will start when you log in, as configured in {service_file}.")
-    except UserFacingError as error:  # Joining has succeeded, so this is only a warning.
-        screen.say(Severity.WARNING, f"{error}.")
-        screen.command("To start your agent manually:", agent.home.command("agent run"))
 
 
 def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen, *, as_json: bool) -> None:

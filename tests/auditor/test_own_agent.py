@@ -11,7 +11,7 @@ def test_an_auditor_can_check_and_export_the_log_with_their_own_agent(team: Proc
     team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite olga --auditor --json").json["invitation"]
     code = team.run("alice", "policy show --json").json["code"]
-    team.run("olga", f"join {line} --code '{code}' --no-at-login --yes")
+    team.run("olga", f"join {line} --code '{code}' --yes")
     checked = team.run("olga", "audit check --json").json
     assert (checked["done"], checked["releases"]) == (True, 1)
 

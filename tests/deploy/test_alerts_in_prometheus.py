@@ -492,7 +492,7 @@ def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarn
     stranger = team.run(OPERATOR, "coordinator invite dan --json").json["invitation"]
     team.run(OPERATOR, "coordinator invite dan")  # The new invitation replaces the first one.
     for _ in range(3):
-        joining = f"join {stranger} --new-key --no-passphrase --no-at-login --yes"
+        joining = f"join {stranger} --new-key --no-passphrase --yes"
         assert team.run("dan", joining, exit_code=None).exit != 0
     prometheus.wait_for('sum(quorumseal_call_seconds_count{outcome="refused"}) >= 3')
     run_releases(team, range(15, 29))

@@ -100,7 +100,7 @@ def add_publisher(server: Server, code: str) -> None:
     signers = server.signers
     invited = server.run("docker compose exec coordinator quorumseal coordinator invite publisher")
     (invitation,) = re.findall(r"publisher@acme@\S+", invited)
-    options = f"--new-key --no-passphrase --no-at-login --yes --code {code}"
+    options = f"--new-key --no-passphrase --yes --code {code}"
     reply = re.findall(r"publisher/\d{5}-\S+", signers.run("publisher", f"join {invitation} {options}"))[0]
     policy = signers.run("alice", "policy show --toml")
     policy = policy.replace("[machines]\n", '[machines]\npublisher = ["publishers"]\n')

@@ -64,9 +64,7 @@ def test_an_organization_keeps_releasing_through_typos_restores_and_an_upgrade(a
 
 def add_publisher(acme: HelmRelease) -> None:
     signers = acme.signers
-    joined = signers.run(
-        "publisher", f"{acme.invite('publisher')} --new-key --no-passphrase --no-at-login --json"
-    )
+    joined = signers.run("publisher", f"{acme.invite('publisher')} --new-key --no-passphrase --json")
     reply = json.loads(joined[joined.index("{") :])["reply"]
 
     def sign_proposal(options: str = "", exit_code: int = 0) -> None:
@@ -311,7 +309,7 @@ def fail_over(
 def check_logged(acme: HelmRelease, acknowledged: Sequence[Acknowledgment]) -> None:
     """Check the log with a new auditor, who must get every entry from the coordinator."""
     acme.wait_for_pods()
-    acme.signers.run("ada", f"{acme.invite('ada', '--auditor')} --no-at-login")
+    acme.signers.run("ada", f"{acme.invite('ada', '--auditor')}")
     logged = set()
     for version in {version for version, _, _ in acknowledged}:
         record = json.loads(acme.signers.run("ada", f"show widget@{version} --json"))["record"]

@@ -266,7 +266,7 @@ def welcome_dave(quarter: Quarter) -> None:
     passphrase = quarter.team.computer("dave") / "passphrase"
     passphrase.touch(0o600)
     passphrase.write_text("the passphrase that Dave will forget\n")
-    join = f"{suggested(invited, 'join')} --passphrase-file {passphrase} --no-at-login"
+    join = f"{suggested(invited, 'join')} --passphrase-file {passphrase}"
     reply = quarter.run("dave", join, invitation, "yes").reply
     quarter.sign_policy("bob", adding.finish(reply, "yes"), reply)
 

@@ -16,7 +16,7 @@ from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
-NEW_KEY = "--new-key --no-passphrase --no-at-login"
+NEW_KEY = "--new-key --no-passphrase"
 
 
 def invitation_in(output: str, name: str) -> str:

@@ -13,7 +13,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
 
 pytestmark = pytest.mark.slow
-PLAIN = "--new-key --no-passphrase --no-at-login"
+PLAIN = "--new-key --no-passphrase"
 
 
 def invitations_in(output: str) -> dict[str, str]:

@@ -94,7 +94,6 @@ def test_a_pipeline_with_its_own_key_requests_and_verifies_a_release(team: Proce
 def test_a_publisher_delivers_to_an_index_and_a_directory(team: ProcessOrg) -> None:
     guide, server = Guide("how-to/publisher.md", team.create_organization()), team.computer("publisher")
     directory = Guide("how-to/publish-targets.md#A directory or web server", team)
-    guide.values["--at-login"] = "--no-at-login"  # The test starts the agent itself, without systemd.
     join(team, guide, "publisher", f"INVITATION {team.code_option()} --yes")
     write_policy(team, tables=guide.block("toml"))
     guide.run("alice", "quorumseal policy edit")

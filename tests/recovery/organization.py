@@ -15,7 +15,7 @@ from tests.recovery.machines import OPERATOR, Machines
 from tests.recovery.model import ROLES, ROOT_THRESHOLD, Member, Model
 from tests.simulation.scenario import RandomScenario
 
-_NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase --no-at-login"
+_NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase"
 CONSUMER: Final = "consumer"
 _ROOT_MEMBERS: Final = ("alice", "bob", "carol")
 _OTHER_MEMBERS: Final = ("dave", "erin", "frank")

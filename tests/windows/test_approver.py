@@ -18,7 +18,7 @@ import pytest
 
 from quorumseal.cli.command_table import COMMANDS
 from tests.harness.process_org import MAX_COMMAND_SECONDS, OPERATOR, ProcessOrg
-from tests.harness.waiting import MAX_WAIT_SECONDS, eventually
+from tests.harness.waiting import eventually
 from tests.keys.ssh import make_key, run, running_agent
 from tests.signer_agent.inspection.releases import junit, package
 from tests.windows.wine import GUEST, Wine, agent_pipe, org_with_windows_user, windows_path
@@ -263,27 +263,6 @@ def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: ProcessOrg) -> 
     assert "Geheimnis" not in terminal.text
     key = org.computer("bobby") / ".quorumseal/signing.key"
     run("openssl", "pkey", "-in", key, "-passin", "pass:größtes-Geheimnis", "-noout")
-
-
-def test_join_starts_the_agent_now_and_at_login(org: ProcessOrg, wine: Wine) -> None:
-    invitation = org.run(OPERATOR, "coordinator invite bob-auditor --auditor --json").json["invitation"]
-    joining = org.spawn("bob-auditor", f"join {invitation} --at-login {org.code_option()} --yes")
-    assert joining.stdout is not None
-    shown = joining.stdout.read()  # Wine passes standard error on to the agent, so that stream never ends.
-    assert joining.wait(MAX_WAIT_SECONDS) == 0, shown
-    value = re.search(r"Run\\(quorumseal-agent-\w{8})", "".join(shown.split()))
-    assert value, shown
-    query = ["wine", "reg", "query", r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run", "/v", value[1]]
-    try:
-        listed = subprocess.run(
-            query, env=wine.environment, input="", capture_output=True, text=True, check=True
-        )
-        assert 'pythonw.exe" -P -m quorumseal agent run --home Z:' in listed.stdout
-        log = org.computer("bob-auditor") / ".quorumseal/agent.log"
-        assert b"is following the log" in wait_for_change(log)
-    finally:
-        stop = ["wine", "taskkill", "/f", "/im", "pythonw.exe"]  # This sees only the test's own Wine prefix.
-        subprocess.run(stop, env=wine.environment, input=b"", capture_output=True, check=False)
 
 
 def test_a_key_in_the_ssh_agent_joins_and_approves(

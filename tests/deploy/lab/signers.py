@@ -31,14 +31,12 @@ class Signers:
         """Let members join and sign the first policy, and return the verification code for later members."""
         for name in names:
             invitation = re.findall(rf"{name}@acme@\S+", init_output)[0]
-            self.run(name, f"join {invitation} --new-key --no-passphrase --no-at-login --yes --no-wait")
-        status = self.command(names[0], "join --yes --no-at-login --no-wait --json")
+            self.run(name, f"join {invitation} --new-key --no-passphrase --yes --no-wait")
+        status = self.command(names[0], "join --yes --no-wait --json")
         line = self.lab.wait_for(f"""{status} 2>/dev/null | grep '"code": "'""")
         code = str(re.findall(r'"code": "([^"]+)"', line)[0]).replace(" ", "")
         # Each command waits until the others have signed.
-        joins = [
-            f"{self.command(name, f'join --yes --no-at-login --code {code}')} & jobs+=($!)" for name in names
-        ]
+        joins = [f"{self.command(name, f'join --yes --code {code}')} & jobs+=($!)" for name in names]
         self.lab.run("\n".join([*joins, 'for job in "${jobs[@]}"; do wait "$job"; done']))
         policy = self.run(names[0], "policy show --json 2>/dev/null")
         return str(json.loads(policy)["code"]).replace(" ", "")

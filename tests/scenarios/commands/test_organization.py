@@ -13,7 +13,7 @@ from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
 
 pytestmark = pytest.mark.slow
 
-PLAIN = "--new-key --no-passphrase --no-at-login --yes"
+PLAIN = "--new-key --no-passphrase --yes"
 
 
 def give_status(team: ProcessOrg, answer: CommandResult) -> None:

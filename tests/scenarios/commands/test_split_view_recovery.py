@@ -32,11 +32,11 @@ def hide_carols_veto(machines: Machines, place: str) -> None:
     created = run(machines, OPERATOR, f"coordinator init acme --product widget {signers} {place} --json")
     machines.start_coordinator()
     for name, line in created.json["invitations"].items():
-        run(machines, name, f"join {line} --new-key --no-passphrase --no-at-login --no-wait", types_yes=True)
+        run(machines, name, f"join {line} --new-key --no-passphrase --no-wait", types_yes=True)
         for version in "1.0", "2.0", "3.0", "4.0":
             (machines.directory(name) / f"widget-{version}.txt").write_text(version)
     for name in *ROLES, *ROLES:
-        run(machines, name, "join --no-at-login --no-wait", types_yes=True)
+        run(machines, name, "join --no-wait", types_yes=True)
     run(machines, "alice", "request widget@1.0 widget-1.0.txt --yes")
     machines.stop_coordinator()
     data = machines.coordinator_directory

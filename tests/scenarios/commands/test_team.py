@@ -19,7 +19,7 @@ def invite(team: ProcessOrg, by: str, command: str) -> str:
 
 def join(team: ProcessOrg, machine: str, invitation: str) -> str:
     """Join with an administrator's invitation, and return the reply."""
-    return team.confirm(machine, f"join {invitation} {NEW_KEY} --no-at-login").reply
+    return team.confirm(machine, f"join {invitation} {NEW_KEY}").reply
 
 
 def proposals_of(team: ProcessOrg) -> list[Any]:
@@ -161,7 +161,7 @@ def test_a_team_of_three_must_type_no_spare_to_start_without_one_person(team: Pr
     code = eventually(lambda: team.run("alice", "join --yes --no-wait --json").json["code"])
     refused = team.run("alice", f"join --yes --code '{code}' --json", exit_code=3)
     assert refused.code_and_cause == "proposal.needs_review no_spare"
-    command = Example("quorumseal join --no-at-login")
+    command = Example("quorumseal join")
     joining = [RunningExample(team, name, command) for name in ("alice", "bob")]
     for running in joining:
         answer(running, "cancel: ", "yes")

@@ -50,7 +50,7 @@ def test_an_agent_cosigns_nothing_before_its_owner_has_confirmed_the_organizatio
     assert people.run("alice", "list", exit_code=3).code == "home.unconfirmed"
     assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
 
-    people.run("alice", "join --no-at-login", "yes")
+    people.run("alice", "join", "yes")
     assert people.link.cosigned
     assert people.org.state.signed.root_digests[0] in home.trust_file.read_text()
 

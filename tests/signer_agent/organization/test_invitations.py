@@ -60,7 +60,7 @@ def test_a_new_signer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(
     assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
     false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"
     assert team.run("dave", f"join {false}", exit_code=3).code == "join.code"
-    joined = team.confirm("dave", f"join {line} --no-at-login")
+    joined = team.confirm("dave", f"join {line}")
     assert "Did alice send it to you personally?" in joined.text
     assert "Call a colleague" not in joined.text
     assert joined.reply.startswith("dave/")

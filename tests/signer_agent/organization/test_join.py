@@ -61,22 +61,19 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
     assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
 
 
-def test_an_initial_signer_joins_with_an_ssh_agent_key_even_if_autostart_fails(
+def test_an_initial_signer_joins_with_an_ssh_agent_key(
     team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lines = invite_two(team)
     with running_agent(monkeypatch) as directory:
         add_to_agent(directory, "secret", make_key(directory / "key", "ed25519", "secret"))
-        team.environment |= {
-            "SSH_AUTH_SOCK": str(directory / "socket"),
-            "PATH": str(directory),
-        }  # The PATH has no systemctl.
+        team.environment["SSH_AUTH_SOCK"] = str(directory / "socket")
         team.run("alice", f"join {lines['alice']} --yes --no-wait")
         code = team.run("bob", f"join {lines['bob']} --new-key {PLAIN} --no-wait --json").json["code"]
         bob = team.spawn("bob", f"join --yes --code '{code}'")
-        joined = team.run("alice", f"join --at-login --yes --code '{code}'").text
+        joined = team.run("alice", f"join --yes --code '{code}'").text
         team.finish(bob)
-    assert "failed. To start your agent manually: quorumseal agent run" in joined
+    assert joined.endswith("check the log continuously: quorumseal agent run")
     gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", exit_code=None)
     assert "is not loaded in an ssh-agent" in gone.text
 

@@ -291,7 +291,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using join' -l passphrase-file -xka
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l no-passphrase -d 'store a new key unencrypted'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l code -x -d 'join only if the verification code matches this one from a colleague'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l no-wait -d 'do not wait for the other initial signers'
-complete -c quorumseal -n '_shtab_quorumseal_using join' -l at-login -l no-at-login -d 'start your agent when you log in'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l yes -d 'skip confirmation prompts (does not accept warnings)'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l from -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: read this log export'
