@@ -112,10 +112,6 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
         "change again, and you must create a new organization."),
 
     # Options of "policy edit" and "policy sign".
-    "product_exists": ("The policy already has a product named {name}", "To see its rules, run:",
-        "policy show"),
-    "product_needs_model": ("Specify which existing product's rules {name} should get",
-        "Use --add-product {name}=LIKE, where LIKE is {products:or}."),
     "unknown_key": ("No policy has ever listed a signer or key {selector:quoted}", *_LIST_KEYS),
     "not_blocked": ("Cannot unblock {selector:quoted}, because no such key is blocked", *_LIST_KEYS),
     "since_required": ("The log does not show when the keys of {owners:and} were blocked, because a recovery "

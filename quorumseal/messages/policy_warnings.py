@@ -26,7 +26,7 @@ NOTICE_TEMPLATES: Final = {
     "indispensable_approvers": "A regular release of {products:products} is not possible if {names:or} is "
     "unavailable.",
     "unused_role": "No rule uses the {role} role of {names:and}, so no release needs that role's approval. "
-    'To require it, use "quorumseal policy edit --require {role}".',
+    'To require it, run "quorumseal policy edit", and add the role to the quorum of the release rule.',
     "misspelled_role": "No rule uses the {role} role of {names:and}. Did you mean {similar}?",
     "no_revoke_rule": "Releases of {products:products} cannot be revoked, because there is no revoke rule.",
     "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
@@ -63,8 +63,6 @@ NOTICE_TEMPLATES: Final = {
     "acceptance_needed": "The key for {product} signs releases that depend on this change only after the "
     'operators of {names:and} have each run "quorumseal release-key accept".',
     # Effects of a proposal.
-    "product_starts_without": "Unlike other products, {product} has no {missing:or}. To add what it needs, "
-    'run "quorumseal policy edit".',
     "revoked_entirely": "Every signature by the revoked keys of {owners:and} becomes invalid.",
     "revoked_after": "The revoked keys of {owners:and} still count for requests that were fully approved by "
     "{at:time}, and for no later ones. The time of a theft is rounded down to an approved request, whoever "

@@ -15,8 +15,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.frozen import Frozen, field, replace
-from quorumseal.kernel.policy import Action, RevokedKey, Rule
-from quorumseal.kernel.quorum import RoleRequirement
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import (
@@ -49,10 +48,6 @@ class PolicyEditOptions(Frozen):
 
     new_keys_for: frozenset[str] = frozenset()
     """The signers whose keys an enrollment by invitation may replace."""
-    products: Mapping[str, str] = field(default_factory=dict)
-    """The products to add, each with the product whose rules it gets, or "" if all have the same rules."""
-    required_roles: frozenset[str] = frozenset()
-    """The roles whose approval every release rule must require."""
     revoke: frozenset[str] = frozenset()
     """Fingerprints or signer names. A name selects all current and former keys except offline keys."""
     unblock: frozenset[str] = frozenset()
@@ -92,8 +87,7 @@ def draft_change(
         PolicyError: The options are invalid, the resulting policy could not work, or it is unclear which
             enrolled keys belong to a signer.
     """
-    state, expires = context.state, None if options.renew else config.expires
-    config = replace(config, rules=_amend_rules(config.rules, options), expires=expires)
+    state = context.state
     require_readable(state.settings)
     old = keyring_of(state.policy)
     unblocked = _unblocked_keys(options.unblock, context)
@@ -116,7 +110,7 @@ def draft_change(
             without_keys.discard(name)
     # An expired policy cannot be adopted, so it is renewed automatically when keys have to be revoked.
     has_expired = config.expires == state.policy.expires and config.expires <= at and bool(revoking)
-    expires = None if has_expired else config.expires
+    expires = None if options.renew or has_expired else config.expires
     release_keys = tuple(key for key in config.release_keys if key.key.id not in revoking)
     config = replace(config, without_keys=frozenset(without_keys), expires=expires, release_keys=release_keys)
     config = _without_offline_keys(config, revoking)
@@ -171,33 +165,6 @@ def select_enrollments(
     named |= {reply.name for reply in options.confirmed}
     named |= {context.owners[key][0] for selector in options.revoke for key in _find_keys(selector, context)}
     return [enrollment for enrollment in enrollments if enrollment.name in named]
-
-
-def _amend_rules(rules: tuple[Rule, ...], options: PolicyEditOptions) -> tuple[Rule, ...]:
-    """Add the new products to the rules, and the required roles to the release rules.
-
-    A new product gets only approval rules. CI jobs, targets, and release keys give access to a repository, a
-    registry, or a key that other tools trust, so they never extend to a product unless someone says so.
-    """
-    products = {product for rule in rules for product in rule.products}
-    for name, like in options.products.items():
-        if name in products:
-            raise invalid("product_exists", name=name)
-        if like not in products and (like or any(not products <= rule.products for rule in rules)):
-            raise invalid("product_needs_model", name=name, products=products)
-        rules = tuple(
-            replace(rule, products=rule.products | {name}) if not like or like in rule.products else rule
-            for rule in rules
-        )
-    return tuple(
-        _require(rule, options.required_roles) if rule.action is Action.RELEASE else rule for rule in rules
-    )
-
-
-def _require(rule: Rule, roles: frozenset[str]) -> Rule:
-    missing = sorted(roles - {requirement.role for requirement in rule.quorum})
-    added = (RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in missing)
-    return replace(rule, quorum=(*rule.quorum, *added), veto=rule.veto.union(missing))
 
 
 def _without_offline_keys(config: PolicyConfig, revoking: Set[str]) -> PolicyConfig:

@@ -31,11 +31,8 @@ from quorumseal.rules.approval_renewal import find_interrupted, survives
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import (
-    PolicySettings,
     blocks_of,
     discarded_of,
-    products_of,
-    settings_of,
     unblocks_of,
 )
 
@@ -85,7 +82,6 @@ def review_change(
         consequences=(
             *_revocation_effects(policy, context),
             *_log_effects(proposal, context),
-            *_new_product_effects(state.policy, policy),
             *find_holder_effects(state.policy, policy),
         ),
         warnings=(
@@ -110,20 +106,6 @@ def review_change(
         leaves_no_spare=leaves_no_spare,
         signed_by=sponsors_of(proposal, state),
     )
-
-
-def _new_product_effects(old: Policy, new: Policy) -> Iterator[PolicyNotice]:
-    """Say what a new product lacks that another product has, since it inherits nothing except rules."""
-    settings = found if isinstance(found := settings_of(new), PolicySettings) else PolicySettings()
-    having = {
-        "CI job": {job.product for job in settings.jobs or ()},
-        "target": {target.product for target in settings.targets or ()},
-        "release key": {product for key in new.release_keys for product in key.products},
-        "required source repository": {source.product for source in settings.sources or ()},
-    }
-    for product in sorted(products_of(new) - products_of(old)):
-        if missing := [what for what, products in having.items() if products and product not in products]:
-            yield notice("product_starts_without", product=product, missing=missing)
 
 
 def sponsors_of(proposal: Proposal, state: LogState) -> tuple[str, ...]:

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime
 
-from quorumseal.cli.options import AgentOptions, add_agent_options, read_name
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
@@ -62,8 +62,6 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions, RevocationOpt
     """The options of ``quorumseal policy edit``."""
 
     file: str | None
-    add_product: list[tuple[str, str]]
-    require: list[str]
     renew: bool
     renew_root: bool
     new_log: bool
@@ -75,10 +73,6 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions, RevocationOpt
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("file", nargs="?", metavar="FILE", help='an edited copy of the output of "policy show --toml"')
-    about = "require an approval from this role for every release, and let the role veto"
-    add("--require", action="append", default=[], type=read_name, metavar="ROLE", help=about)
-    about = "add a product with the same rules as the product LIKE (default: as all other products)"
-    add("--add-product", action="append", default=[], type=_read_product, metavar="NAME[=LIKE]", help=about)
     add_revocation_options(parser)
     proposals.add_key_change_options(parser)
     add("--shipped", metavar="FILE", help='acknowledge the items in a list from "monitor --accept"')
@@ -104,8 +98,6 @@ def add_revocation_options(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
-        products=dict(options.add_product),
-        required_roles=frozenset(options.require),
         revoke=options.revoked,
         unblock=options.unblocked,
         confirmed=frozenset(options.key),
@@ -235,8 +227,3 @@ def _edit(agent: Agent, config: PolicyConfig) -> str:
             return file
     reason = f"The editor {shell_quote(editor)} could not be started, or exited with an error"
     raise UserFacingError("usage.editor", reason, next_step, command=command)
-
-
-def _read_product(text: str) -> tuple[str, str]:
-    name, _, like = text.partition("=")
-    return read_name(name), read_name(like) if like else ""

@@ -63,7 +63,7 @@ def run_audit_guides(team: ProcessOrg) -> None:
     team.run("carol", f"approve widget@1.4 --yes {accept} 'Bob reviewed the script.'")
 
     guide = Guide("how-to/audit.md", team)
-    team.run("alice", "policy edit --add-product gadget --yes")
+    team.run("alice", f"policy edit {team.write_policy_with_product('alice', 'gadget')} --yes")
     team.sign_proposal("bob")
     invitation = re.findall(r"olga@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))[0]
     guide.values["olga@acme@coordinator.acme.example:7443/..."] = invitation

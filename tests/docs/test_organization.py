@@ -107,7 +107,7 @@ def test_a_signer_is_added_and_removed(team: ProcessOrg) -> None:
 
 def test_a_product_is_added_and_the_policy_is_changed(team: ProcessOrg) -> None:
     guide = Guide("how-to/change-policy.md", team.create_organization())
-    guide.run("alice", "quorumseal policy edit --add-product")
+    team.run("alice", f"policy edit {team.write_policy_with_product('alice', 'gadget')} --yes")
     assert "status file" not in team.sign_proposal("bob").text
     team.run("alice", f"request gadget@1.0 {team.build('1.0')} --yes")
 

@@ -20,7 +20,7 @@ from tests.harness.documents import names, signer
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.key_shares import with_threshold_keys
 from tests.harness.keys import key, secret
-from tests.policy.harness import apply_edit, context_of, draft_edit, error_of, org_from_file
+from tests.policy.harness import FILE, context_of, draft_edit, error_of, org_from_file
 
 PLAN = write_policy_config(policy_config_of(ROOT, POLICY))
 
@@ -74,8 +74,7 @@ def test_moving_a_key_to_another_product_is_shown_as_weakening() -> None:
 
 def check_listing(earlier: list[tuple[ReleaseKey, ...]], proposed: tuple[ReleaseKey, ...]) -> None:
     """Adopt a policy for each of the ``earlier`` listings, and check the next proposal as a signer does."""
-    org = org_from_file()
-    apply_edit(org, products={"toy": "widget"})
+    org = org_from_file(FILE.replace('"widget", "gadget"', '"widget", "gadget", "toy"'))
     for release_keys in earlier:
         org.change(release_keys=release_keys)
     config = replace(policy_config_of(org.state.root, org.state.policy), release_keys=proposed)

@@ -92,7 +92,7 @@ def crash_release(acme: CrashingOrg, release: str, victim: str, event: str) -> N
 def test_fifty_kills_lose_no_share_and_reuse_no_nonce(team: ProcessOrg, tmp_path: Path) -> None:
     acme = CrashingOrg(team.create_organization(options="--publish-to web"), tmp_path)
     for product in PRODUCTS[1:]:
-        acme.change_policy(f"policy edit --add-product {product}")
+        acme.change_policy(f"policy edit {team.write_policy_with_product('alice', product)}")
     for name in HOLDERS:
         acme.add_holder(name)
         acme.start(name)

@@ -175,7 +175,7 @@ def test_the_public_key_stays_the_same_through_staff_changes_outages_an_emergenc
     acme.start("eng-1")
 
     # A second product gets its own key, with fewer holders.
-    acme.change_policy("policy edit --add-product gadget")
+    acme.change_policy(f"policy edit {acme.team.write_policy_with_product('alice', 'gadget')}")
     acme.create_key([acme.share(name, "gadget") for name in HOLDERS[:2]], "gadget")
     for name in HOLDERS[:2]:
         acme.accept(name, "--product gadget")

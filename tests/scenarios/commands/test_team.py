@@ -143,7 +143,8 @@ def test_a_thief_with_one_laptop_gets_no_change_signed_by_another_administrators
     )
     assert reply.split("/")[1] not in several.text
 
-    for command in "team roles dan release,security", "policy edit --add-product gadget":
+    file = team.write_policy_with_product("alice", "gadget")
+    for command in "team roles dan release,security", f"policy edit {file}":
         unrelated = team.run("alice", f"{command} --yes --json")
         assert len(unrelated.json["differences"]) == (1 if "team" in command else 4)
         assert not any("key" in difference["text"] for difference in unrelated.json["differences"])

@@ -68,7 +68,7 @@ def test_a_new_signer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(
 
 def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg) -> None:
     line = invite(team.create_organization(), "add dave security")
-    team.run("alice", "policy edit --add-product gadget --yes")
+    team.run("alice", "policy edit --renew --yes")
     team.sign_proposal("bob")
     shown = team.run("dave", f"join {line} {NEW_KEY}", exit_code=2).text
     assert ("Call a colleague" in shown, "Did alice" in shown) == (True, False)
