@@ -9,7 +9,7 @@ from datetime import datetime, time
 from string import Formatter
 from typing import Any, Final
 
-from quorumseal.kernel.policy import Action, LogConfig, ReleaseKey, Root, Rule
+from quorumseal.kernel.policy import Action, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.policy.fingerprints import digit_groups, fingerprint
@@ -127,13 +127,6 @@ def _request_text(rule: Rule) -> str:
     return f"a {_ACTION_NOUNS.get(rule.action, rule.action)} of {names_text(sorted(rule.products), 'or')}"
 
 
-def _quorum_purpose(quorum: Rule | Root | LogConfig) -> str:
-    """Return what a quorum authorizes, such as "a release of widget" or "a policy change"."""
-    if isinstance(quorum, Rule):
-        return _request_text(quorum)
-    return "a policy change" if isinstance(quorum, Root) else "cosigning the log"
-
-
 def _signer_text(signer: Signer) -> str:
     """Return a phrase such as "a signer with the security role"."""
     implicit = set() if signer.machine else {EVERYONE}
@@ -232,7 +225,6 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "thresholds": lambda groups: all_of(map(threshold_text, groups)),
     "rule": rule_text,
     "request": _request_text,
-    "quorums": lambda quorums: all_of(map(_quorum_purpose, quorums), "or"),
     "sources": lambda sources: all_of(map(source_text, sources)) if sources else "none",
     "ci": ci_text,
     "target": target_text,

@@ -36,15 +36,7 @@ NOTICE_TEMPLATES: Final = {
     "job_without_account": "No one can start the CI job for {product}, because the policy lists no account "
     'at {host}. To add an account, use the --account option of "quorumseal team roles".',
     "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
-    # The kinds of key that a quorum depends on.
-    "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "
-    'signer runs "quorumseal key rotate".',
-    "classical_quorums": "Classical keys are enough for {quorums:quorums}. Such a proof is not post-quantum.",
-    "touchless_quorums": "No one has to touch a security key or passkey for {quorums:quorums}, so a "
-    "script or an AI agent with access to the keys could approve.",
-    "touch_required": "Every quorum needs someone to touch a security key or passkey.",
-    "touch_proves_little": "A touch does not show that the person read anything, and nothing attests that a "
-    "listed key really is hardware.",
+    # Classical keys.
     "classical_completion": "With your signature, this change depends on a classical key and is not "
     "post-quantum. To avoid that, let administrators with hybrid keys sign instead.",
     "classical_predecessor": "The active policy depends on a classical signature, which a quantum computer "

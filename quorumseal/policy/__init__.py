@@ -16,8 +16,7 @@ A proposal passes through this package in four steps:
 3. ``proposal_checks`` validates the proposal on each signer's own computer. It relies on a ``PolicyContext``,
    which is built from that signer's verified copy of the log, and never on the coordinator's claims.
 4. ``proposal_review`` collects what the signer needs to know before signing: the ``policy_diff``, the
-   consequences of the change, and any new ``policy_warnings``. ``key_kinds`` reports the quorums that
-   classical keys, or keys that need no touch, can fill.
+   consequences of the change, and any new ``policy_warnings``.
 
 The results are facts (``PolicyChange``, ``PolicyNotice``, and ``PolicyError``), which
 ``quorumseal.messages`` turns into sentences. This package does not read the clock, use private keys, or

@@ -5,13 +5,14 @@ A review assumes that the proposal has already passed ``proposal_checks``. Besid
 effects that are not obvious from them, such as the releases that become invalid when a key is revoked.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence, Set
 from datetime import datetime
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.root_chain import open_chain
 from quorumseal.kernel.signers import Key
 from quorumseal.policy.key_and_release_history import UNKNOWN_OWNER, PolicyContext, find_owners
 from quorumseal.policy.policy_config import SignerThreshold, necessary_administrators, offline_keys_of
@@ -23,10 +24,11 @@ from quorumseal.policy.retirement import describe_retirement, is_retirement
 from quorumseal.policy.satisfiability import indispensable_approvers, rules_for
 from quorumseal.policy.threshold_keys import find_holder_effects, find_release_key_warnings
 from quorumseal.proofs.signatures.dsse import Signature
+from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import ceremonies_of, load_ceremony
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import StoredEntry
-from quorumseal.replay.policy_lookup import listings_of
+from quorumseal.replay.policy_lookup import listings_of, load_policy
 from quorumseal.rules.approval_renewal import find_interrupted, survives
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
@@ -231,6 +233,40 @@ def _warn_of_lost_hybrid_keys(root: Root, policy: Policy, state: LogState) -> It
     losing = {name for name, key in before - after if key.is_hybrid}
     if names := losing & {name for name, key in after - before if not key.is_hybrid}:
         yield notice("hybrid_key_lost", names=names)
+
+
+def warn_of_classical_signatures(
+    proposal: Proposal, context: PolicyContext, own_keys: Set[Key]
+) -> Iterator[PolicyNotice]:
+    """Warn an administrator who is about to sign a proposal with ``own_keys`` about its classical parts.
+
+    A classical key has no second key for ML-DSA-44, so a quantum computer could forge its signatures. There
+    is no warning if every key is hybrid, or if too few administrators have hybrid keys to avoid the others.
+    """
+    state, root = context.state, proposal.root or context.state.root
+    signatures = [(root, proposal.policy_signatures), (state.root, proposal.root_signatures)]
+    for signing_root, on_document in signatures if proposal.root else signatures[:1]:
+        key_ids = {signature.keyid for signature in on_document}
+        signed = {key for key in signing_root.keys if key.id in key_ids or key in own_keys}
+        hybrid = {key for key in signed if key.is_hybrid}
+        is_complete = _can_administer(signing_root, signed.__contains__)
+        is_avoidable = _can_administer(signing_root, _is_hybrid)
+        if is_complete and is_avoidable and not _can_administer(signing_root, hybrid.__contains__):
+            yield notice("classical_completion")
+            break
+    # A forger could have inserted the active policy, which hybrid signatures would now endorse (limit 16).
+    previous = context.history.find(index_keys.POLICIES, newest=2)[0]
+    previous_root = load_policy(context.history, previous.entry.policy).root
+    if _can_administer(root, _is_hybrid) and not open_chain(state.signed, previous_root.digest)[1]:
+        yield notice("classical_predecessor")
+
+
+def _is_hybrid(key: Key) -> bool:
+    return key.is_hybrid
+
+
+def _can_administer(root: Root, is_usable: Callable[[Key], bool]) -> bool:
+    return sum(any(map(is_usable, signer.keys)) for signer in root.signers) >= count_seats(root.quorum)
 
 
 def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:

@@ -5,14 +5,11 @@ from argparse import ArgumentParser
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
-from quorumseal.frozen import replace
 from quorumseal.messages.policy_changes import changes_to_json
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
-from quorumseal.messages.status_size import find_size_warning
 from quorumseal.policy.bootstrap import preview_first_policy
 from quorumseal.policy.key_confirmation import find_unconfirmed_keys, hide_keys
-from quorumseal.policy.key_kinds import describe_touch, warn_of_classical_quorums
 from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions
 from quorumseal.policy.policy_warnings import find_warnings
@@ -25,13 +22,7 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
 from signer_agent.organization.proposals import open_enrollments, read_policy_context
-from signer_agent.organization.screens import draw_marked, draw_review, draw_size_warning, open_screen
-from signer_agent.organization.shipped_changes import (
-    add_shipped_option,
-    digest_of_list,
-    draw_shipped_changes,
-    shipped_of,
-)
+from signer_agent.organization.screens import draw_marked, draw_review, open_screen
 from signer_agent.signing.statements import now
 from signer_agent.startup import open_agent
 
@@ -40,19 +31,16 @@ Check a policy.toml file, and show its changes and warnings. Nothing is signed.
 
 If you have not joined the file's organization, this command shows the policy
 that a new organization would start with."""
-_KEYS_UNKNOWN = "No one has joined yet, so this check assumes that everyone will sign with a key file."
 
 
 class Options(AgentOptions):
     """The options of ``quorumseal policy check``."""
 
     file: str
-    shipped: list[str]
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE", help="the policy.toml file to check")
-    add_shipped_option(parser)
     add_agent_options(parser)
 
 
@@ -68,38 +56,28 @@ def run(options: Options) -> int:
     config, file = read_policy_file(options.file), shell_quote(options.file)
     if _is_member(options, config.organization):
         with open_agent(options) as agent:
-            _check_change(agent, options.file, options.shipped, as_json=options.json)
+            _check_change(agent, options.file, as_json=options.json)
     else:
         _check_first_policy(config, file, as_json=options.json)
     return ExitCode.DONE
 
 
-def _check_change(agent: Agent, path: str, lists: list[str], *, as_json: bool) -> None:
+def _check_change(agent: Agent, path: str, *, as_json: bool) -> None:
     context, file = read_policy_context(agent), shell_quote(path)
     config = read_policy_file(path, policy_config_of(context.state.root, context.state.policy))
     proposal = draft_checked(agent, config, PolicyEditOptions(), context)
-    root, review = proposal.root or context.state.root, review_change(proposal, context, at=now())
     enrollments = open_enrollments(agent.transport.get_pending(), context.state)
-    review = hide_keys(
-        review, find_unconfirmed_keys(proposal, context.state, context.history, enrollments, ())
-    )
-    review = replace(review, warnings=(*review.warnings, *warn_of_classical_quorums(root, proposal.policy)))
-    notes = notice_texts(describe_touch(root, proposal.policy))
-    screen, copies = open_screen(as_json=as_json), {digest_of_list(listed): listed for listed in lists}
+    unconfirmed = find_unconfirmed_keys(proposal, context.state, context.history, enrollments, ())
+    review = hide_keys(review_change(proposal, context, at=now()), unconfirmed)
     if as_json:
         differences, warnings = changes_to_json(review.differences), notice_texts(review.warnings)
-        warnings += [f"{size.reason}."] if (size := find_size_warning(context.state)) else []
-        print_json({"done": True, "differences": differences, "warnings": warnings, "notes": notes})
+        print_json({"done": True, "differences": differences, "warnings": warnings})
         return
+    screen = open_screen(as_json=False)
     screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organization}.")
     draw_review(screen, review, if_unchanged="There are no changes.")
-    draw_shipped_changes(agent, screen, proposal.policy, copies)
-    draw_marked(screen, Severity.FACT, notes)
-    draw_size_warning(screen, context.state, agent.home.option)
     if review.differences:  # "policy edit" refuses a file that changes nothing.
-        new_list = copies.get(shipped_of(proposal.policy))
-        option = f" --shipped {shell_quote(new_list)}" if new_list else ""
-        screen.command("To propose it:", agent.home.command(f"policy edit {file}{option}"))
+        screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
 
 
 def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> None:
@@ -107,13 +85,11 @@ def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> No
     check_expiry(policy, now())
     lines = describe_policy(root, policy, with_keys=False)
     warnings = notice_texts(find_warnings(root, policy, at=now()))
-    notes = [_KEYS_UNKNOWN, *notice_texts(describe_touch(root, policy))]
     if as_json:
-        print_json({"done": True, "description": lines, "warnings": warnings, "notes": notes})
+        print_json({"done": True, "description": lines, "warnings": warnings})
         return
     screen = open_screen(as_json=False)
     screen.say(Severity.FACT, f"{file} can be used to create the organization {config.organization}.")
     screen.facts(lines)
     draw_marked(screen, Severity.WARNING, warnings)
-    draw_marked(screen, Severity.FACT, notes)
     screen.command("To create it:", f"quorumseal coordinator init {config.organization} --policy {file}")

@@ -23,7 +23,6 @@ from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.key_confirmation import Reply, find_reply, find_unconfirmed_keys, hide_keys
-from quorumseal.policy.key_kinds import warn_of_classical_signatures
 from quorumseal.policy.policy_config import offline_keys_of
 from quorumseal.policy.policy_diff import compare_policies
 from quorumseal.policy.policy_edits import PolicyEditOptions, assumed_theft_time
@@ -35,6 +34,7 @@ from quorumseal.policy.proposal_review import (
     owners_of_unseen_blocks,
     review_change,
     sponsors_of,
+    warn_of_classical_signatures,
 )
 from quorumseal.policy.report_types import PolicyChange
 from quorumseal.policy.retirement import is_retirement

@@ -13,11 +13,9 @@ from quorumseal.messages.first_policy import describe_first_policy
 from quorumseal.messages.policy_changes import change_text
 from quorumseal.messages.policy_summary import describe_policy, lost_key_text
 from quorumseal.messages.policy_warnings import notice_texts
-from quorumseal.messages.status_size import find_size_warning
 from quorumseal.policy.policy_warnings import find_warnings
 from quorumseal.policy.proposal_review import ProposalReview
 from quorumseal.record.severity import Severity
-from quorumseal.replay.log_state import LogState
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 
@@ -42,13 +40,6 @@ def draw_first_policy(screen: Screen, root: Root, policy: Policy, *, at: datetim
     screen.facts(describe_first_policy(root, policy, at=at))
     draw_marked(screen, Severity.WARNING, notice_texts(find_warnings(root, policy, at=at)))
     screen.say(Severity.FACT, "All other settings are the defaults.", indent=GAP)
-
-
-def draw_size_warning(screen: Screen, state: LogState, option: str) -> None:
-    """Warn if the status file is filling up. ``option``, such as `` --home DIR``, is added to the command."""
-    if warning := find_size_warning(state):
-        screen.say(Severity.WARNING, f"{warning.reason}.")
-        screen.command(warning.next_step, warning.command + option)
 
 
 def draw_marked(screen: Screen, severity: Severity, sentences: Iterable[str]) -> None:

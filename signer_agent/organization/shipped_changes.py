@@ -7,7 +7,6 @@ can therefore sign a changed list without having its content, and other lines ne
 """
 
 import json
-from argparse import ArgumentParser
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
@@ -46,12 +45,6 @@ _OLD_UNAVAILABLE: Final = (
     "The current list is unavailable, so every line is shown as new, and removed incidents are not shown. "
     'To compare with your own copy, add it to "policy sign" with --shipped FILE.'
 )
-
-
-def add_shipped_option(parser: ArgumentParser) -> None:
-    """Add the ``--shipped`` option of the commands that display a changed list."""
-    about = "your copy of the new or old shipped.txt, if it cannot be downloaded"
-    parser.add_argument("--shipped", action="append", default=[], metavar="FILE", help=about)
 
 
 def shipped_of(policy: Policy) -> str:

@@ -38,7 +38,6 @@ from signer_agent.organization.screens import (
     code_as_argument,
     draw_code,
     draw_policy,
-    draw_size_warning,
     open_screen,
 )
 from signer_agent.releases.bundle_download import fetch_published
@@ -151,7 +150,9 @@ def _draw(agent: Agent, state: LogState, options: Options) -> None:
     heading = "Verification code of the policy and the log, for new signers to compare:"
     draw_code(screen, heading, code := format_log_verification_code(state))
     screen.command('To paste it into a "join" command:', f"--code {code_as_argument(code)}")
-    draw_size_warning(screen, state, agent.home.option)
+    if size := find_size_warning(state):
+        screen.say(Severity.WARNING, f"{size.reason}.")
+        screen.command(size.next_step, size.command + agent.home.option)
     pending = agent.pending_if_possible()
     keyring = keyring_of(policy)
     for name in sorted({enrolled.name for enrolled in open_enrollments(pending, state) if enrolled.key}):

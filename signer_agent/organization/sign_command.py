@@ -28,7 +28,7 @@ from signer_agent.agent import Agent
 from signer_agent.organization import proposals
 from signer_agent.organization.introductions import own_replies
 from signer_agent.organization.screens import open_screen
-from signer_agent.organization.shipped_changes import add_shipped_option, digest_of_list
+from signer_agent.organization.shipped_changes import digest_of_list
 from signer_agent.replica.errors import seal_error
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
@@ -55,7 +55,8 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help='a proposal name from "policy show"')
-    add_shipped_option(parser)
+    about = "your copy of the new or old shipped.txt, if it cannot be downloaded"
+    parser.add_argument("--shipped", action="append", default=[], metavar="FILE", help=about)
     proposals.add_key_change_options(parser)
     add_yes_option(parser)
     add_agent_options(parser)

@@ -193,13 +193,16 @@ def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: Process
     assert ('(kept becomes bad): "old"' in shown, "now active" in shown) == (True, True)
 
 
-def test_policy_check_shows_the_changed_lines(people: CliOrg) -> None:
+def test_a_list_that_an_edited_file_names_is_checked_by_digest_and_proposed_with_its_lines(
+    people: CliOrg,
+) -> None:
     people.build(data := list_of(new="kept"), "shipped.txt")
     text = people.run("alice", "policy show --toml").out
     people.build(text.replace("[settings]", f'[settings]\nshipped = "{digest_of(data)}"').encode(), "p.toml")
-    shown = people.run("alice", "policy check p.toml --shipped shipped.txt").text
+    assert "Change shipped.txt" in people.run("alice", "policy check p.toml").text
+    assert "add --shipped FILE" in people.run("alice", "policy edit p.toml --yes", exit_code=3).text
+    shown = people.run("alice", "policy edit p.toml --shipped shipped.txt --yes").text
     assert '! Allow without approval (kept): "new"' in shown
-    assert "policy edit p.toml --shipped shipped.txt" in shown
 
 
 def test_a_second_policy_renewal_on_the_same_day_is_still_described_as_a_renewal(people: CliOrg) -> None:

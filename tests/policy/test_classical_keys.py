@@ -1,45 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``policy check`` and ``policy sign`` say about classical keys, and about keys that need no touch."""
+"""What the review of a proposal says about classical keys."""
 
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.kernel.policy import Policy, Root
 from quorumseal.messages.policy_changes import change_text
-from quorumseal.messages.policy_warnings import notice_texts
-from quorumseal.policy.bootstrap import draft_first_policy
-from quorumseal.policy.key_kinds import (
-    describe_touch,
-    warn_of_classical_quorums,
-    warn_of_classical_signatures,
-)
 from quorumseal.policy.policy_config import policy_config_of
 from quorumseal.policy.proposal_builder import DraftBase, draft, keyring_of
-from quorumseal.policy.proposal_review import review_change
+from quorumseal.policy.proposal_review import (
+    review_change,
+    warn_of_classical_signatures,
+)
 from quorumseal.rules.proposals import Proposal
-from tests.harness.documents import START
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key, owner
 from tests.policy.harness import (
-    FILE,
-    JOINED,
     apply_edit,
     context_of,
     draft_edit,
-    enrollment,
     org_from_file,
     with_signatures,
 )
-
-
-def first_policy(suffix: str, except_for: str = "") -> tuple[Root, Policy]:
-    """Return a first policy in which the keys' labels end in ``suffix``, except for the named signers."""
-    labels = [name if name in except_for.split() else name + suffix for name in JOINED]
-    proposal = draft_first_policy(
-        FILE, [*map(enrollment, labels)], origin="acme/1", log_key=key("log"), at=START
-    )
-    assert proposal.root is not None
-    return proposal.root, proposal.policy
 
 
 def with_keys(org: InMemoryOrg, labels: str) -> Proposal:
@@ -63,44 +44,6 @@ def mixed() -> InMemoryOrg:
     org = org_from_file()
     org.adopt(with_signatures(org, with_keys(org, "alice/hybrid bob/hybrid"), "alice/hybrid bob/hybrid"))
     return org
-
-
-def test_an_organization_with_hybrid_keys_gets_no_warning() -> None:
-    assert warn_of_classical_quorums(*first_policy("/hybrid")) == []
-    assert warn_of_classical_quorums(*first_policy("/hybrid", except_for="ci")) == []
-
-
-def test_a_classical_organization_gets_one_warning() -> None:
-    [text] = notice_texts(warn_of_classical_quorums(*first_policy("")))
-    assert text.startswith("No signer has a hybrid key")
-
-
-@pytest.mark.parametrize(
-    ("classical", "quorums"),
-    [
-        ("alice", "cosigning the log"),
-        ("alice bob", "a revocation of gadget or widget, a policy change, or cosigning the log"),
-    ],
-)
-def test_one_warning_names_the_quorums_that_classical_keys_can_fill(classical: str, quorums: str) -> None:
-    [text] = notice_texts(warn_of_classical_quorums(*first_policy("/hybrid", except_for=classical)))
-    assert f"enough for {quorums}." in text
-
-
-@pytest.mark.parametrize(
-    ("key_files", "message"),
-    [
-        ("alice", "Every quorum needs someone to touch"),
-        ("dan rita", "passkey for a revocation of gadget or widget, so a script or an AI agent"),
-        ("alice carol", "a break-glass release of gadget, or a policy change, so"),
-    ],
-)
-def test_the_summary_lists_quorums_that_need_no_hardware_touch_and_the_limits_of_that_check(
-    key_files: str, message: str
-) -> None:
-    summary, limits = notice_texts(describe_touch(*first_policy("/stick", except_for=key_files)))
-    assert message in summary
-    assert "nothing attests that a listed key really is hardware" in limits
 
 
 def test_signing_in_a_classical_organization_gets_no_warning() -> None:
