@@ -45,11 +45,11 @@ from coordinator.storage.bucket import Bucket, BucketSettings
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import Frozen
-from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import LogState
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES
 from quorumseal.rpc.transport import ArtifactChunk
+from quorumseal.statements.shipped_list import MAX_SHIPPED_BYTES
 
 MAX_PARTIAL_AGE: Final = timedelta(days=1)
 MAX_UPLOAD_PAUSE: Final = timedelta(minutes=1)

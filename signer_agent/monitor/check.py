@@ -10,8 +10,8 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Revocation
-from quorumseal.policy.shipped_list import ShippedList
 from quorumseal.record.severity import Severity
+from quorumseal.statements.shipped_list import ShippedList
 from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import advise
 from signer_agent.monitor.approvals import Release, ReleaseReader, active_revocations

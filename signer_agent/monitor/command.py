@@ -17,9 +17,9 @@ from quorumseal.errors import ExitCode, FormatError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.statements import Approval
 from quorumseal.oci.reference import read_reference
-from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES, Label, read_shipped, write_shipped
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import LOCATION
+from quorumseal.statements.shipped_list import MAX_SHIPPED_BYTES, Label, read_shipped, write_shipped
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.csv_output import Cell, csv_line
 from quorumseal.terminal.formatting import count_text

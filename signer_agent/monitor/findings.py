@@ -16,12 +16,12 @@ from typing import Final
 from quorumseal.frozen import Frozen, Hidden, replace
 from quorumseal.kernel.entries import Revocation
 from quorumseal.oci.reference import tag_fits
-from quorumseal.policy.shipped_list import Label, ShippedList
 from quorumseal.record.severity import Severity
 from quorumseal.replay.receipts import published_targets
 from quorumseal.rules.release_validity import Validity
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
 from quorumseal.statements.policy_settings import settings_of
+from quorumseal.statements.shipped_list import Label, ShippedList
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.monitor.approvals import Release
 from signer_agent.monitor.items import Item, Listing, Location

@@ -10,12 +10,12 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.messages.formatting import unconfirmed_texts
-from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES, ShippedList, read_shipped
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import Target
+from quorumseal.statements.shipped_list import MAX_SHIPPED_BYTES, ShippedList, read_shipped
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.times import time_text
 from signer_agent.context import AgentContext

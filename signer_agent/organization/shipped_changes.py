@@ -15,11 +15,11 @@ from typing import Final
 
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
 from quorumseal.kernel.policy import Policy
-from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES, Label, ShippedList, read_shipped
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.artifact_transfer import download_artifact, upload_artifact
 from quorumseal.statements.policy_settings import PolicySettings, require_settings, settings_of
+from quorumseal.statements.shipped_list import MAX_SHIPPED_BYTES, Label, ShippedList, read_shipped
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP

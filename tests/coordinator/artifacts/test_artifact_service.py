@@ -21,11 +21,11 @@ from coordinator.process.limits import MIB
 from coordinator.storage.restore_detection import forget_location
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.replay.ceremony_state import EndReason, load_ceremony
 from quorumseal.rpc.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, upload_artifact
 from quorumseal.rpc.transport import ArtifactChunk
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
+from quorumseal.statements.shipped_list import MAX_SHIPPED_BYTES
 from tests.coordinator.artifacts.harness import LARGE, cancel, download, request_files, upload
 from tests.harness.agents import code_of
 from tests.harness.documents import approval

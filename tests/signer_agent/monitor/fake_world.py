@@ -22,12 +22,12 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
-from quorumseal.policy.shipped_list import Label, write_shipped
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.statements.policy_settings import Target
+from quorumseal.statements.shipped_list import Label, write_shipped
 from signer_agent.context import AgentContext
 from signer_agent.monitor.check import Report, open_monitor
 from signer_agent.monitor.findings import Status

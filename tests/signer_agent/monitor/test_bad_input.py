@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import pytest
 
-from quorumseal.policy.shipped_list import read_shipped
+from quorumseal.statements.shipped_list import read_shipped
 from signer_agent.monitor.fetcher import Fetcher
 from signer_agent.monitor.items import Location
 from signer_agent.monitor.readers import read_location

@@ -3,7 +3,7 @@
 
 from datetime import UTC, datetime, timedelta
 
-from quorumseal.policy.shipped_list import Label
+from quorumseal.statements.shipped_list import Label
 from signer_agent.monitor.findings import Judge, Status, find_problem
 from signer_agent.monitor.items import Item, Location
 from signer_agent.monitor.ledger import Sighting

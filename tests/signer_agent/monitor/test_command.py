@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.main import main
-from quorumseal.policy.shipped_list import Label
+from quorumseal.statements.shipped_list import Label
 from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page
 
 _WITHOUT_EXTRAS = """

@@ -8,8 +8,8 @@ import pytest
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.policy.shipped_list import Label, read_shipped
 from quorumseal.replay.log_state import revocations_of
+from quorumseal.statements.shipped_list import Label, read_shipped
 from signer_agent.monitor.findings import Status
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import witnessed_log

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.policy.shipped_list import Label
+from quorumseal.statements.shipped_list import Label
 from signer_agent.monitor.items import Item
 from signer_agent.monitor.ledger import Ledger, Sighting
 from tests.harness.documents import START

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.policy.shipped_list import Label, read_shipped
+from quorumseal.statements.shipped_list import Label, read_shipped
 from signer_agent.monitor.findings import Status
 from signer_agent.monitor.ledger import Ledger, Sightings
 from signer_agent.monitor.npm import read_packument

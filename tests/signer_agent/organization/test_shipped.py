@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.policy.shipped_list import MAX_SHIPPED_BYTES, Label, write_shipped
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.statements.policy_settings import require_settings
+from quorumseal.statements.shipped_list import MAX_SHIPPED_BYTES, Label, write_shipped
 from tests.harness.cli_org import CliOrg
 from tests.harness.process_org import ProcessOrg
 

@@ -6,7 +6,7 @@ import pytest
 from quorumseal.errors import FormatError
 from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
-from quorumseal.policy.shipped_list import Label, read_shipped, write_shipped
+from quorumseal.statements.shipped_list import Label, read_shipped, write_shipped
 from tests.policy.harness import FILE, error_of, first_proposal
 
 LINE = f'["npm:widget", "1.0", "{"a" * 64}", "kept"]\n'
