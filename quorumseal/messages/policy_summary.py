@@ -11,7 +11,6 @@ from quorumseal.messages import formatting
 from quorumseal.messages.formatting import all_of, ci_text, key_text, rule_text
 from quorumseal.policy.key_and_release_history import Owners
 from quorumseal.policy.policy_config import offline_keys_of, witnesses_of
-from quorumseal.policy.policy_warnings import irreplaceable_administrators
 from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import (
     EVERYONE,
@@ -67,14 +66,6 @@ def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
     yield "Administrators", f"Every part of this policy can be changed by {formatting.root_text(root)}."
     if offline := offline_keys_of(root, policy):
         yield "Offline keys", f"The everyday keys of {all_of(offline)} cannot sign policy changes."
-
-
-def lost_key_text(root: Root) -> str:
-    """Explain what happens when a signer loses a key."""
-    if names := irreplaceable_administrators(root):
-        owner = all_of(names, "or")
-        return f"If {owner} loses their key, it cannot be replaced, and the policy can never change."
-    return "A key can be blocked by its owner or by any 2 people. The administrators can then replace it."
 
 
 def list_keys(root: Root, policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:

@@ -76,18 +76,13 @@ def find_jobs_without_account(policy: Policy) -> Iterator[PolicyNotice]:
             yield notice("job_without_account", product=job.product, host=job.host)
 
 
-def irreplaceable_administrators(root: Root) -> list[str]:
-    """Return the administrators who have a single key, without which the policy could never change again."""
-    necessary = necessary_administrators(root)
-    return [signer.name for signer in root.signers if signer.name in necessary and len(signer.keys) == 1]
-
-
 def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
     threshold = count_seats(root.quorum)
     members = {signer.name for signer in root.signers}
     if threshold == 1:
         yield notice("single_administrator")
-    offline, irreplaceable = offline_keys_of(root, policy), irreplaceable_administrators(root)
+    offline, necessary = offline_keys_of(root, policy), necessary_administrators(root)
+    irreplaceable = [admin.name for admin in root.signers if admin.name in necessary and len(admin.keys) == 1]
     if irreplaceable:
         command = "key offline FILE" if offline.keys() & irreplaceable else "key rotate --spare"
         yield notice("no_spare_keys", names=irreplaceable, command=command)

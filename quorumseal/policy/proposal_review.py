@@ -72,6 +72,7 @@ def review_change(
     root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
+    ended = _open_releases(proposal, context, can_resume=False)
     absences = [*_warn_of_absences(state.policy, policy)]
     existing_warnings = find_warnings(state.root, state.policy, at=at)
     existing_warnings += [replace(absence, kind="indispensable_approvers") for absence in absences]
@@ -97,7 +98,7 @@ def review_change(
             *_warn_of_lost_hybrid_keys(root, policy, state),
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
             *find_release_key_warnings(state.policy, policy),
-            *_warn_of_ended_requests(proposal, context),
+            *([notice("requests_ended", releases=ended)] if ended else []),
             *absences,
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
             *([notice("no_spare_administrator", names=necessary)] if leaves_no_spare else []),
@@ -290,16 +291,6 @@ def _open_releases(proposal: Proposal, context: PolicyContext, *, can_resume: bo
         if not is_emergency and survives(ceremony, ceremonies, proposal.policy) == can_resume:
             found.add(ceremony.release)
     return sorted(found)
-
-
-def _warn_of_ended_requests(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
-    """Warn about the open requests that cannot be resumed under the new policy."""
-    state = context.state
-    if releases := _open_releases(proposal, context, can_resume=False):
-        yield notice("requests_ended", releases=releases)
-    ending = (found for found in state.open_ceremonies.values() if found.request.action is Action.BREAK_GLASS)
-    if releases := sorted({found.release for found in ending}):
-        yield notice("emergencies_ended", releases=releases)
 
 
 def _warn_of_absences(old: Policy, new: Policy) -> Iterator[PolicyNotice]:

@@ -68,7 +68,6 @@ from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
-_MAX_REPEATED_NAMES: Final = 4
 _SENT_CODE: Final = (
     "The verification code matches the one that came with the invitation. That proves something only if the "
     "code came from a colleague, and not from the operator or the coordinator."
@@ -146,9 +145,7 @@ class JoinConfirmation:
             self._screen.say(Severity.WAITING, text)
             self.draw_withdrawal()
         elif before != self._reported and self.awaited:
-            many = f"{len(self.awaited)} people to {self._step}"
-            is_short = len(self.awaited) <= _MAX_REPEATED_NAMES
-            self._screen.say(Severity.WAITING, f"Waiting for {self.waits_for if is_short else many}.")
+            self._screen.say(Severity.WAITING, f"Waiting for {self.waits_for}.")
 
     def _advance_setup(self, *, waits: bool) -> LogState | None:
         """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""

@@ -208,8 +208,7 @@ def show_and_sign(
     draw_review(screen, hide_keys(review, unconfirmed), if_unchanged=renewal)
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     draw_marked(screen, Severity.WARNING, notice_texts(warn_of_classical_signatures(proposal, context, own)))
-    competing = find_competing(agent, agent.transport.get_pending(), proposal)
-    draw_competing(agent, screen, competing)
+    draw_competing(agent, screen, find_competing(agent, agent.transport.get_pending(), proposal))
     if theft and is_assumed:
         text = f"The assumed time of the theft is {time_text(theft)}. To correct it, add --since TIME."
         screen.say(Severity.UNKNOWN, text, indent=GAP)
@@ -259,7 +258,7 @@ def show_and_sign(
     agent.transport.put_proposal(proposal)
     if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
         upload_shipped(agent, shipped, copies[shipped])
-    return report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
+    return report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
 
 
 def _has_already_signed(
@@ -314,7 +313,6 @@ def report_proposal(
     *,
     since: datetime | None,
     as_json: bool,
-    competing: Sequence[Proposal] = (),
 ) -> int:
     """Report the status of a proposal that the user has signed, and return the command's exit code.
 
@@ -335,16 +333,10 @@ def report_proposal(
         awaited = () if is_adopted else awaited
         adopted = is_adopted or is_claimed
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
-        answer["interrupted"] = [ceremony.release for ceremony in state.open_ceremonies.values() if adopted]
         changes = {"differences": changes_to_json(review.differences), "void": review.invalidated}
-        print_json(
-            {**answer, **changes, **report.to_json(), "stale": [*map(name_of, competing)] if adopted else []}
-        )
+        print_json({**answer, **changes, **report.to_json()})
     elif is_adopted:
         report.draw(screen, agent)
-        stale_signers = {member for other in competing for member in sponsors_of(other, state)}
-        if others := stale_signers - {agent.settings.name}:
-            screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
         _draw_adopted(agent, screen, proposal, review, state)
     elif is_claimed:
         screen.say(

@@ -11,7 +11,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.messages.first_policy import describe_first_policy
 from quorumseal.messages.policy_changes import change_text
-from quorumseal.messages.policy_summary import describe_policy, lost_key_text
+from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.policy_warnings import find_warnings
 from quorumseal.policy.proposal_review import ProposalReview
@@ -30,7 +30,7 @@ def open_screen(*, as_json: bool) -> Screen:
 
 def draw_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> None:
     """Draw the summary of a policy, followed by the warnings about it."""
-    screen.facts([*describe_policy(root, policy), ("Lost keys", lost_key_text(root))])
+    screen.facts(describe_policy(root, policy))
     draw_marked(screen, Severity.WARNING, notice_texts(find_warnings(root, policy, at=at)))
 
 

@@ -171,7 +171,7 @@ def _draw(agent: Agent, state: LogState, options: Options) -> None:
 
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
-    proposed, size = open_proposals(agent.pending_if_possible(), agent), find_size_warning(state)
+    proposed = open_proposals(agent.pending_if_possible(), agent)
     return {
         "done": True,
         "code": format_log_verification_code(state),
@@ -183,7 +183,6 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         "keys": _list_keys(agent, state),
         "blocked": _blocked_names(state),
         "warnings": notice_texts(find_warnings(state.root, state.policy, at=now())),
-        "status_file": {"bytes": state.status_bytes, "warning": size.code if size else None},
         "proposals": [
             {"proposal": name_of(proposal), "awaited": awaited_signers(proposal, state)}
             for proposal in proposed

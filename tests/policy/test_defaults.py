@@ -7,7 +7,7 @@ from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.messages.formatting import quorum_text
-from quorumseal.messages.policy_summary import describe_policy, lost_key_text
+from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
 from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
 from quorumseal.policy.policy_file_reader import read_policy_config
@@ -69,10 +69,6 @@ def test_a_signer_name_cannot_inject_toml_into_the_suggested_policy_file() -> No
 
 def test_a_team_of_two_is_warned_about_lost_keys_and_that_break_glass_needs_both() -> None:
     root, policy = founded(suggested("a b"))
-    assert (
-        lost_key_text(root)
-        == "If p0 or p1 loses their key, it cannot be replaced, and the policy can never change."
-    )
     assert notice_texts(find_warnings(root, policy, at=START)) == [
         (
             "Every policy change requires p0 and p1. In case a key is lost, each of them should add a spare "
@@ -89,9 +85,6 @@ def test_a_team_of_two_is_warned_about_lost_keys_and_that_break_glass_needs_both
 def test_a_sound_policy_has_no_warnings() -> None:
     root, policy = founded(FILE)
     assert find_warnings(root, policy, at=START) == []
-    assert lost_key_text(root) == (
-        "A key can be blocked by its owner or by any 2 people. The administrators can then replace it."
-    )
 
 
 ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'

@@ -200,12 +200,12 @@ def test_the_yes_option_refuses_a_key_revocation_that_invalidates_a_release_date
     assert team.run("alice", "policy show --json").json["proposals"] == []
 
 
-def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -> None:
+def test_a_signer_is_warned_of_the_proposals_that_an_adoption_makes_stale(team: ProcessOrg) -> None:
     team.create_organization()
     stale = propose_root_of_one(team, "carol")
     name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
     signed = team.run("bob", f"policy sign {name} --yes --json")
-    assert (signed.json["adopted"], signed.json["stale"]) == (True, [stale])
+    assert (signed.json["adopted"], stale in signed.text) == (True, True)
     assert "invalidates all others. · From carol: " in signed.text
 
 
