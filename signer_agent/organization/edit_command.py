@@ -49,14 +49,6 @@ class RevocationOptions:
     revoke_key: list[str]
     unblock: list[str]
 
-    @property
-    def revoked(self) -> frozenset[str]:
-        return frozenset(map(read_fingerprint, self.revoke_key))
-
-    @property
-    def unblocked(self) -> frozenset[str]:
-        return frozenset(map(read_fingerprint, self.unblock))
-
 
 class Options(AgentOptions, YesOption, proposals.KeyChangeOptions, RevocationOptions):
     """The options of ``quorumseal policy edit``."""
@@ -90,16 +82,17 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def add_revocation_options(parser: ArgumentParser) -> None:
     """Add the options that revoke or unblock keys, which ``team remove`` has too."""
+    add = parser.add_argument
     about = "revoke a signer's current and former everyday keys, or one key by its fingerprint"
-    parser.add_argument("--revoke-key", action="append", default=[], metavar="NAME", help=about)
+    add("--revoke-key", action="append", default=[], type=read_fingerprint, metavar="NAME", help=about)
     about = "unblock the keys of a signer, or one key by its fingerprint"
-    parser.add_argument("--unblock", action="append", default=[], metavar="NAME", help=about)
+    add("--unblock", action="append", default=[], type=read_fingerprint, metavar="NAME", help=about)
 
 
 def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
-        revoke=options.revoked,
-        unblock=options.unblocked,
+        revoke=frozenset(options.revoke_key),
+        unblock=frozenset(options.unblock),
         confirmed=frozenset(options.key),
         since=options.since,
         renew=options.renew,

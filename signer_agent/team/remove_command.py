@@ -66,7 +66,8 @@ def run(options: Options) -> int:
             raise UserFacingError(
                 "usage.arguments", "--account requires a successor", "Add --successor NAME."
             )
-        edit_options = replace(options.to_edit_options(), revoke=options.revoked, unblock=options.unblocked)
+        revoke, unblock = frozenset(options.revoke_key), frozenset(options.unblock)
+        edit_options = replace(options.to_edit_options(), revoke=revoke, unblock=unblock)
         return propose(agent, config, edit_options, as_json=options.json)
 
 

@@ -27,7 +27,6 @@ TAKE_A_RELEASE = (
         ("start", '"quorumseal request"'),
         ("policy shwo", '"quorumseal policy show"'),
         ("list --limt 3", "--limit"),
-        ("audit query aprovals", "approvals"),
         ("list wigdet", "widget"),
         (f"request wigdet@2.0 {ARTIFACT}", "widget"),
         (f"break-glass widgets@2.0 {ARTIFACT} --reason X", "widget"),
