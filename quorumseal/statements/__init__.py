@@ -8,6 +8,7 @@ their durations. If this version cannot read all of a ``notes`` field, it refuse
 depends on the field, but it still accepts rejections and key blocks.
 
 A statement refers to free text and evidence by digest (``attachments``). ``file_names`` and ``size_limits``
-restrict what a request may contain, and ``image_file_split`` separates its images from its files. Nothing in
-this package reads the log, the clock, or a file.
+restrict what a request may contain, and ``image_file_split`` separates its images from its files. A policy
+refers to ``shipped.txt`` by digest too, and ``shipped_list`` defines that file. Nothing in this package reads
+the log, the clock, or a file.
 """
