@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Derives the notifications about one request: review invitations, break-glass alerts, and failures.
 
-Notifications describe who has approved a request, and which kinds of warnings the approvers saw. A signer
-controls a finding's description, its quotes, and even its code. Text from a signer could disclose an unfixed
-vulnerability or contain a phishing message, so notifications use only the fixed descriptions in this module.
+Notifications say who has approved a request, and how many warnings they accepted. A signer controls a
+finding's description, its quotes, and even its code. Text from a signer could disclose an unfixed
+vulnerability or contain a phishing message, so notifications only count findings.
 
 People see an emergency and the regular request that it escalates as one release, so nobody gets two
 notifications about the same event.
@@ -265,47 +265,6 @@ def _have_failed_together(emergency: RequestRecord, regular: RequestRecord) -> b
     return emergency.ended_at == regular.ended_at and all(has_failed)
 
 
-_CODES: Final = {
-    "a new script runs at installation": "install-script",
-    "new code runs automatically": "autostart",
-    "files that control the installation changed": "controlling-file",
-    "the diff cannot show some new or changed files": "cannot-show not-inspected",
-    "the code contains a new network address": "new-address",
-    "settings for npm publish changed": "publish-config",
-    "npm would publish another name, version, or tag, or use other settings": "npm-publish",
-    "an npm package contains Git metadata": "npm-git",
-    "the package's top-level directory changed": "top-directory",
-    "files were inspected without a sandbox": "no-sandbox",
-    "the package installs a new top-level module or path": "new-module new-path",
-    "a program has new privileges": "set-uid",
-    "the release has a new artifact": "new-artifact",
-    "a test failed": "tests-failed",
-    "there is no test report": "tests-missing",
-    "the vulnerability scan is missing or inconclusive": "vulnerabilities-missing vulnerabilities-unknown",
-    "test results are old or inconclusive, or there are fewer tests": "tests-old tests-fewer tests-unknown",
-    "a vulnerability scan or another check failed": "vulnerabilities-failed report-failed",
-    "the build provenance is not verified": "provenance-failed provenance-missing provenance-unverified",
-    "evidence is missing or unreadable": "evidence-missing evidence-unreadable",
-    "some files were not inspected": "inspector-failed not-compared",
-    "some files could not be read": "unreadable baseline-unreadable unread-files",
-    "the previous release was not available for comparison": "baseline-missing",
-    "an archive has unsafe, hidden, or duplicate file names": "writes-outside hidden-names duplicate-names",
-    "an approver's copies of the files were missing or did not match": "files-missing other-bytes",
-    "an approver's signed findings are missing": "findings-missing",
-    "another approver reported warnings": "colleague-warned",
-    "the previous release's evidence is unreadable": "baseline-evidence",
-    "the requester's reason is missing": "reason-missing",
-    "the request overlaps another request or release": "other-files other-release other-request shared-files",
-    "the release is revoked, on hold, or was never approved": "stopped never-released",
-    "the request waives a check": "waiver",
-    "the request lifts a revocation or a hold": "lift lift-unknown",
-    "this or an earlier request was rejected, or there was a hold": "rejected rejected-before held-before",
-    "the name or version may be misleading": "lower-version look-alike-version look-alike-name",
-}
-_KINDS: Final = {code: description for description, codes in _CODES.items() for code in codes.split()}
-_OTHER: Final = "another warning (open the request for details)"
-
-
 def count_warnings(request: RequestRecord) -> str:
     """Return a suffix for a subject line, such as ``: 3 warnings``.
 
@@ -316,7 +275,7 @@ def count_warnings(request: RequestRecord) -> str:
 
 
 def describe_approvals(request: RequestRecord) -> Iterator[str]:
-    """Yield sentences that say who has approved, followed by a list of the kinds of warnings, if any."""
+    """Yield sentences that say who has approved, and how many warnings they accepted."""
     by_count = defaultdict(list)
     for approval in request.approvals:
         name = approval.signer + (" (by phone)" if approval.by_passkey else "")
@@ -324,6 +283,3 @@ def describe_approvals(request: RequestRecord) -> Iterator[str]:
     for count, names in sorted(by_count.items()):
         accepted = f" and accepted {count_text(count, 'warning')}" if count else ""
         yield f"{names_text(names)} approved{accepted}."
-    codes = (shared.finding.code for shared in request.findings if shared.finding.is_warning)
-    if kinds := dict.fromkeys(_KINDS.get(code, _OTHER) for code in codes):
-        yield "\n".join(["The approvers saw these kinds of warnings:", *(f"  - {kind}" for kind in kinds)])

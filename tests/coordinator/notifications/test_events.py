@@ -48,7 +48,7 @@ def test_a_requester_who_can_approve_is_notified_if_they_have_not_approved_after
     assert notifier.dispatch(MINUTE) == {subject: "alice"}
 
 
-def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_warning_categories() -> None:
+def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_the_number_of_warnings() -> None:
     org = org_with_findings(signers=WITH_PHONE)
     notifier = Notifier(org)
     asked = org.submit_request(notes=org.request_notes("LURE"))
@@ -60,13 +60,7 @@ def test_a_passkey_approver_is_notified_after_agent_approvals_and_sees_only_warn
     org.approve(asked, "alice", notes=org.decision_notes(*found, why="LURE"))
     assert notifier.dispatch() == {"Please review widget 1.0: 3 warnings": "erin"}
     message = notifier.message("erin")
-    assert message.notification.paragraphs[0].splitlines()[1:] == [
-        "alice approved and accepted 3 warnings.",
-        "The approvers saw these kinds of warnings:",
-        "  - a new script runs at installation",
-        "  - a test failed",
-        "  - another warning (open the request for details)",
-    ]
+    assert message.notification.paragraphs[0].splitlines()[1:] == ["alice approved and accepted 3 warnings."]
     assert "lure" not in repr(message).lower()
     assert message.link == notifier.phone_link(asked.digest, "erin")
     assert not message.command
