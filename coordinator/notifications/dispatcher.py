@@ -7,7 +7,6 @@ position in the log and its record of sent notifications are stored in the datab
 coordinator can continue from there.
 """
 
-import json
 import threading
 import time
 from collections.abc import Iterator, Sequence
@@ -16,7 +15,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
-from coordinator.notifications.policy_events import draw_policy_events, draw_stale_proposals
+from coordinator.notifications.policy_events import draw_policy_events
 from coordinator.notifications.release_events import APPROVED, ReleaseEvents
 from coordinator.publishing.release_scans import (
     MAX_BACKLOG_ITEMS,
@@ -33,14 +32,12 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.kernel.policy import Action
-from quorumseal.policy.proposal_review import sponsors_of
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies
 from quorumseal.replay.log_state import LogState, get_ceremony_state
 from quorumseal.replay.log_store import StoredEntry
-from quorumseal.rules.proposals import Proposal
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.system.services import reporting
 from quorumseal.system.settings import reading_settings
@@ -177,25 +174,10 @@ class ChannelDispatcher:
         now, proposals = self._context.now(), self._context.proposals()
         with self._context.log() as (state, history):
             notifications = list(draw_policy_events(state, history, proposals, at=now))
-        for previous in state.policy.history[-1:]:
-            notifications += draw_stale_proposals(state, self._load_signers(previous), at=now)
-        self._save_signers(state, proposals)
         with reporting(self._context, SERVICE, "members"):
             self._check_members_reachable(state)
         self._send(None, notifications, state, since, now)
         return now + RECHECK_INTERVAL
-
-    def _save_signers(self, state: LogState, proposals: Sequence[Proposal]) -> None:
-        """Record who signed the open proposals, because the coordinator deletes them when they go stale."""
-        current = (proposal for proposal in proposals if proposal.policy.history == state.policy.lineage)
-        signers = {proposal.policy.digest: sponsors_of(proposal, state) for proposal in current}
-        key, record = f"signers under {state.policy.digest}", json.dumps(signers).encode()
-        if signers and record != self._load(key):
-            self._save(key, record)
-
-    def _load_signers(self, policy: str) -> dict[str, list[str]]:
-        signers: dict[str, list[str]] = json.loads(self._load(f"signers under {policy}") or b"{}")
-        return signers
 
     def _check_members_reachable(self, state: LogState) -> None:
         channels = self._settings.channels.values()

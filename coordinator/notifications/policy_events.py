@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Derives the notifications about policies: proposals, changes, blocked keys, and upcoming expiry."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -110,6 +110,7 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
             text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
         if unblocks_of(state.policy):
             text += "\nThe policy unblocks keys, so whoever has those keys can sign again."
+        text += "\nIf another proposal was still open, it must be proposed again."
         yield Notification(
             kind="policy",
             about=state.policy.digest,
@@ -141,24 +142,6 @@ def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterato
                     f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
                 ),
                 command=command,
-            )
-
-
-def draw_stale_proposals(
-    state: LogState, signers_of: Mapping[str, Sequence[str]], *, at: datetime
-) -> Iterator[Notification]:
-    """Tell the signers of the proposals that were open under the previous policy and were not adopted."""
-    for digest, signers in signers_of.items():
-        if digest != state.policy.digest:
-            advice = "Another policy was adopted first. If you still want your change, propose it again."
-            yield Notification(
-                kind="proposal-stale",
-                about=digest,
-                at=at,
-                to=frozenset(signers),
-                subject="A proposal that you signed was not adopted",
-                paragraphs=(advice,),
-                command="quorumseal policy show",
             )
 
 

@@ -226,23 +226,9 @@ def test_administrators_are_notified_of_proposals_and_all_members_of_policies_an
     assert notifier.dispatch(MINUTE) == {"Review a proposed policy for acme": "bob carol"}
     org.change()
     assert notifier.dispatch() == {"acme has a new policy": EVERYBODY}
+    assert "must be proposed again" in notifier.message("alice").notification.paragraphs[0]
     org.block("dan", "alice bob")
     assert notifier.dispatch() == {"A key that belongs to dan was blocked": EVERYBODY}
-
-
-def test_the_signers_of_a_proposal_are_notified_when_another_policy_makes_it_stale() -> None:
-    org = org_with_findings()
-    notifier = Notifier(org)
-    notifier.host.proposed = [org.propose("carol", expires=org.now + 9 * DAY), org.propose("alice")]
-    notifier.dispatch(MINUTE)
-    org.change()
-    notifier.host.proposed = []
-    notifier.restart()
-    assert notifier.dispatch() == {
-        "acme has a new policy": EVERYBODY,
-        "A proposal that you signed was not adopted": "carol",
-    }
-    assert notifier.dispatch(MINUTE) == {}
 
 
 def test_administrators_are_warned_that_the_policy_will_expire() -> None:
