@@ -205,38 +205,9 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
     The viewer is allowed to run each command, unless its label says that someone else must run it.
     """
     release = f"{record.product}@{record.version}"
-    commands: list[tuple[str, str]] = []
-    for step in sorted(record.next_steps, key=lambda step: viewer.name in step.signers):
-        request = record.request(step.request) if step.request else None
-        which = selector_text(record, request) if request else ""
-        if step.action in (PendingAction.RESUME, PendingAction.RENEW):
-            commands += _commands_after_policy_change(step, viewer)
-            continue
-        if step.action is PendingAction.PUBLISH and viewer.name not in step.signers:
-            label = f"To deliver it, ask {names_text(step.signers, 'or', limit=4)} to run:"
-            commands.append((label, f"quorumseal publish {release}"))
-            continue
-        if step.action is PendingAction.RATIFY and step.signers and viewer.name not in step.signers:
-            label = f"To get it ratified, ask {names_text(step.signers, 'or', limit=4)} to run:"
-            commands.append((label, f"quorumseal request {release}"))
-            continue
-        if request and step.action is PendingAction.DECIDE:
-            command = f"quorumseal approve {release}{which}"
-            if not request.action.releases:
-                command = f"quorumseal {request.action} {release} --reason TEXT"
-            if viewer.name in step.signers:
-                verb = "ratify it" if request.ratifies else "approve it"
-                commands.append((f"To review and {verb}:", command + viewer.options))
-                continue
-            if urgent := _find_urgent_label(request):
-                commands.append((urgent, command))
-                continue
-            if request not in record.open_requests:
-                continue
-        for label, subcommand, options in _commands_for(step, viewer):
-            selector = which if subcommand == "reject" else ""
-            commands.append((label, f"quorumseal {subcommand} {release}{selector}{options}{viewer.options}"))
-    commands = [*{command: (label, command) for label, command in commands}.values()]
+    steps = sorted(record.next_steps, key=lambda step: viewer.name in step.signers)
+    suggestions = filter(None, (_find_command(step, record, viewer) for step in steps))
+    commands = [*{command: (label, command) for label, command in suggestions}.values()]
     if record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
         commands.insert(0, ("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
         if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
@@ -276,18 +247,6 @@ def selector_text(record: ReleaseRecord, request: RequestRecord) -> str:
     return "" if is_clear or not request.is_open else f" --request {request.digest[7:19]}"
 
 
-def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str]]:
-    """Yield the ``--reapprove`` commands, which take no release because they cover all affected requests."""
-    is_mine, resume = viewer.name in step.signers, "quorumseal request --reapprove"
-    if step.action is PendingAction.RENEW:
-        if is_mine:
-            yield "To renew your earlier approvals:", f"quorumseal approve --reapprove{viewer.options}"
-    elif is_mine:
-        yield "To resume your requests under the new policy:", resume + viewer.options
-    else:
-        yield f"To resume the request under the new policy, ask {names_text(step.signers)} to run:", resume
-
-
 def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
     """Return advice to remove the release-key signatures of a release that is revoked or on hold.
 
@@ -310,33 +269,66 @@ def status_command(viewer: Viewer) -> tuple[str, str]:
     return f"{label}. To download it:", f"quorumseal fetch --status{viewer.options}"
 
 
-def _find_urgent_label(request: RequestRecord) -> str | None:
-    """Return a label that names the missing approvers, if the viewer should ask them instead of waiting."""
-    pending = request.pending_approvers
-    names = names_text(pending, "or" if request.missing < len(pending) else "and", limit=4)
-    if request.action is not Action.RELEASE:
-        return f"Call {names} and ask them to run:"
-    return f"To get it ratified, ask {names} to run:" if request.ratifies else None
+def _find_command(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> tuple[str, str] | None:
+    """Return the label and the command for a step, or None if the viewer has nothing to do about it.
 
-
-def _commands_for(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
-    """Yield the label, subcommand, and options that the viewer needs for a step, if the viewer can act."""
-    is_mine = viewer.name in step.signers
+    A command for someone else omits the viewer's options. The ``--reapprove`` commands take no release,
+    because they cover all affected requests.
+    """
+    release, options = f"{record.product}@{record.version}", viewer.options
+    is_mine, names = viewer.name in step.signers, names_text(step.signers, "or", limit=4)
     match step.action:
+        case PendingAction.DECIDE:
+            return _find_decision_command(record.request(step.request or ""), record, viewer)
         case PendingAction.VETO if is_mine:
-            yield "To veto it:", "reject", " --reason TEXT"
-        case PendingAction.DECIDE | PendingAction.WITNESS | PendingAction.VETO:
-            yield "To wait for the result:", "wait", ""
+            which = selector_text(record, record.request(step.request or ""))
+            return "To veto it:", f"quorumseal reject {release}{which} --reason TEXT{options}"
+        case PendingAction.VETO | PendingAction.WITNESS:
+            return _wait_command(record, viewer)
+        case PendingAction.RENEW if is_mine:
+            return "To renew your earlier approvals:", f"quorumseal approve --reapprove{options}"
+        case PendingAction.RESUME if is_mine:
+            return "To resume your requests under the new policy:", f"quorumseal request --reapprove{options}"
+        case PendingAction.RESUME:
+            label = f"To resume the request under the new policy, ask {names} to run:"
+            return label, "quorumseal request --reapprove"
         case PendingAction.RERUN_JOB:
             advice = "If the coordinator does not resume the request within a minute, rerun the CI job."
-            yield f"{advice} To check:", "wait", ""
+            return f"{advice} To check:", f"quorumseal wait {release}{options}"
         case PendingAction.ESCALATE_AGAIN:
-            yield "If it is still an emergency:", "break-glass", " --reason TEXT"
+            return "If it is still an emergency:", f"quorumseal break-glass {release} --reason TEXT{options}"
         case PendingAction.RATIFY if is_mine:
-            yield "To request the ratification:", "request", ""
+            return "To request the ratification:", f"quorumseal request {release}{options}"
+        case PendingAction.RATIFY if step.signers:
+            return f"To get it ratified, ask {names} to run:", f"quorumseal request {release}"
+        case PendingAction.PUBLISH if is_mine:
+            return "To deliver it now:", f"quorumseal publish {release}{options}"
         case PendingAction.PUBLISH:
-            yield "To deliver it now:", "publish", ""
+            return f"To deliver it, ask {names} to run:", f"quorumseal publish {release}"
         case PendingAction.REPORT if is_mine:
-            yield "To submit the incident report:", "report", " --reason TEXT"
+            return "To submit the incident report:", f"quorumseal report {release} --reason TEXT{options}"
         case PendingAction.REQUEST_AGAIN if is_mine:
-            yield "To request approval of the same files again:", "request", ""
+            return "To request approval of the same files again:", f"quorumseal request {release}{options}"
+    return None
+
+
+def _find_decision_command(
+    request: RequestRecord, record: ReleaseRecord, viewer: Viewer
+) -> tuple[str, str] | None:
+    """Suggest that the viewer approves a request, asks others to if it is urgent, or otherwise waits."""
+    release, pending = f"{record.product}@{record.version}", request.pending_approvers
+    command = f"quorumseal approve {release}{selector_text(record, request)}"
+    if not request.action.releases:
+        command = f"quorumseal {request.action} {release} --reason TEXT"
+    if viewer.name in pending:
+        return f"To review and {'ratify' if request.ratifies else 'approve'} it:", command + viewer.options
+    names = names_text(pending, "or" if request.missing < len(pending) else "and", limit=4)
+    if request.action is not Action.RELEASE:
+        return f"Call {names} and ask them to run:", command
+    if request.ratifies:
+        return f"To get it ratified, ask {names} to run:", command
+    return _wait_command(record, viewer) if request in record.open_requests else None
+
+
+def _wait_command(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:
+    return "To wait for the result:", f"quorumseal wait {record.product}@{record.version}{viewer.options}"
