@@ -20,6 +20,7 @@ from quorumseal.record.release_record import (
     find_ratification_veto,
 )
 from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import ending_text
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.rules.delivery import DeliveryState
 from quorumseal.rules.release_validity import Validity
@@ -41,15 +42,6 @@ class Viewer(Frozen):
     """The policy's ``status_url``, at which the status file is already published."""
 
 
-_END_REASON_TEXTS: Final = {
-    EndReason.COMMITTED: "was approved",
-    EndReason.REJECTED: "was rejected",
-    EndReason.CANCELED: "was canceled",
-    EndReason.EXPIRED: "expired",
-    EndReason.SUPERSEDED: "was superseded by another request",
-    EndReason.VOID: "was invalidated because a key was blocked or a quota was used up",
-    EndReason.NO_ROOM: "was not approved because the status file is full",
-}
 _INVALID_TEXTS: Final[Mapping[Validity | None, str]] = {
     Validity.REVOKED_KEY: "is no longer valid because its approval depends on a revoked key",
     Validity.UNLISTED: "is no longer valid because it was retired when a new log started",
@@ -148,10 +140,8 @@ def ratification_text(record: ReleaseRecord) -> str | None:
 
 
 def _ended_text(request: RequestRecord) -> str:
-    if request.is_interrupted:
-        return "was interrupted by a policy change"
     by = f" by {names_text(request.ended_by)}" if request.ended_by else ""
-    return _END_REASON_TEXTS[request.end_reason or EndReason.EXPIRED] + by
+    return ending_text(request.end_reason or EndReason.EXPIRED, is_interrupted=request.is_interrupted) + by
 
 
 def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:

@@ -207,7 +207,7 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
         "rita requested the break-glass release",
         "alice approved the break-glass release",
         "carol approved the break-glass release",
-        "The break-glass release reached its quorum",
+        "The break-glass release was approved",
         "A witness cosigned the log",
         "rita requested the ratification",
         "bob rejected the ratification",
@@ -218,7 +218,7 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
         "rita requested the revocation",
         "alice approved the revocation",
         "carol approved the revocation",
-        "The revocation reached its quorum",
+        "The revocation was approved",
     ]
     assert steps(record) == ""
 

@@ -141,7 +141,7 @@ def test_show_prints_the_timeline_and_includes_digests_only_with_explain() -> No
           4 Jan 2027 09:01  rita requested the release
                      09:01  alice approved (accepted 1 warning)
                      09:01  carol approved
-                     09:01  The request reached its quorum
+                     09:01  The request was approved
                      09:01  A witness cosigned the log
 
         Approvals (2 of 2)
