@@ -39,22 +39,15 @@ class AttachmentSet:
     def __init__(self, attachments: Mapping[str, Attachment]) -> None:
         self._attachments = attachments
         self._findings: dict[str, tuple[Finding, ...]] = {}
-        self._notes: dict[str, DecisionNotes | Unreadable] = {}
-
-    def notes(self, decision: Decision) -> DecisionNotes | Unreadable:
-        """Return a decision's parsed notes, which contain the digests of its reason and its findings."""
-        if decision.digest not in self._notes:
-            self._notes[decision.digest] = decision_notes(decision)
-        return self._notes[decision.digest]
 
     def reason(self, statement: Request | Decision) -> str | None:
         """Return the text that a signer attached to a request or a decision."""
-        notes = request_notes(statement) if isinstance(statement, Request) else self.notes(statement)
+        notes = request_notes(statement) if isinstance(statement, Request) else decision_notes(statement)
         return UNREADABLE_TEXT if isinstance(notes, Unreadable) else self.text(notes.reason)
 
     def renews(self, decision: Decision) -> str | None:
         """Return the digest of the earlier approval that an approval repeats without a new review."""
-        notes = self.notes(decision)
+        notes = decision_notes(decision)
         return notes.renews if isinstance(decision, Approval) and isinstance(notes, DecisionNotes) else None
 
     def text(self, digest: str | None) -> str | None:
@@ -79,7 +72,7 @@ class AttachmentSet:
         return tuple(dict.fromkeys(finding.code for finding in found if finding.is_warning))
 
     def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
-        notes = self.notes(decision)
+        notes = decision_notes(decision)
         if isinstance(notes, Unreadable):
             return (MISSING_FINDINGS,)
         digest = notes.findings

@@ -4,7 +4,7 @@
 import os
 import re
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final, TextIO
 from unicodedata import category, east_asian_width
 
@@ -122,28 +122,18 @@ def align(pairs: Sequence[tuple[str, str]], width: int) -> list[str]:
 
 
 def break_word(word: str, width: int) -> list[str]:
-    """Split text into pieces of at most ``width`` columns, without regard to word boundaries."""
-    if word.isascii():
-        return [word[start : start + width] for start in range(0, len(word) or 1, width)]
+    """Split text into pieces of at most ``width`` columns, without regard to word boundaries.
+
+    A combining accent has no width, so it stays with its letter.
+    """
     parts, taken = [""], 0
-    for cluster in _clusters(word):
-        taken += columns(cluster)
+    for character in word:
+        taken += _columns_of(character)
         if parts[-1] and taken > width:
             parts.append("")
-            taken = columns(cluster)
-        parts[-1] += cluster
+            taken = _columns_of(character)
+        parts[-1] += character
     return parts
-
-
-def _clusters(text: str) -> Iterator[str]:
-    """Yield each character of the text together with the combining marks that follow it."""
-    cluster = ""
-    for character in text:
-        if cluster and category(character)[0] != "M":
-            yield cluster
-            cluster = ""
-        cluster += character
-    yield cluster
 
 
 def _columns_of(character: str) -> int:
