@@ -65,9 +65,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     arguments = [*filter(None, [options.release]), *options.files]
-    if options.reapprove and options.request is not None:
-        reason = "--reapprove cannot be combined with --request, because it applies to all affected requests"
-        raise UserFacingError("usage.arguments", reason, "Omit one of the two options.")
+    # With --yes, a reason would accept the critical findings of releases that the signer has not even named.
+    if options.reapprove and (options.request or options.reason):
+        reason = "--reapprove applies to all affected requests, so it does not accept --request or --reason"
+        raise UserFacingError("usage.arguments", reason, "Omit the option, or approve one release at a time.")
     release = parse_release(arguments.pop(0)) if arguments and not options.reapprove else None
     if release is None and not options.reapprove and (options.yes or options.request):
         reason = "--yes and --request need a release, so that a script cannot approve whatever is waiting"

@@ -27,7 +27,7 @@ from quorumseal.statements.file_names import check_names
 from quorumseal.statements.notes import find_ticket, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
-from signer_agent.releases.command_context import CommandContext, open_context
+from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import (
     ReleaseId,
     describe_requester,
@@ -36,6 +36,7 @@ from signer_agent.releases.release_argument import (
 )
 from signer_agent.releases.release_history import approved_releases
 from signer_agent.requests.drafts import RequestParams, draft_request, find_same_request, has_same_content
+from signer_agent.requests.resumption import find_resumable, resume
 from signer_agent.requests.reuse import choose_reused_request, describe_origin
 from signer_agent.requests.submission import (
     NewRequestOptions,
@@ -81,26 +82,34 @@ def add_release_options(parser: ArgumentParser) -> None:
     add_list("--waive", type=read_name, metavar="CHECK", help="request approval without this required check")
 
 
-def request_release(options: ReleaseRequestOptions, *, lift: bool, person: str | None) -> int:
-    """Request a regular release, or join the open request for it, and return the command's exit code."""
+def request_release(
+    context: CommandContext, options: ReleaseRequestOptions, *, lift: bool = False, person: str | None = None
+) -> int:
+    """Request a regular release, and return the command's exit code.
+
+    If the user gives only the version, this joins its open request, resumes the signer's interrupted request,
+    or takes the files of an earlier request.
+    """
     release = options.release or parse_release("")
-    with open_context(options) as context:
-        agent, groups = context.agent, visible_groups(context, release, options)
-        regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
-        has_details = options.evidence or options.download or options.ticket or options.deadline
-        if regular and not (options.has_files or has_details or options.waive or lift or person):
+    agent, groups = context.agent, visible_groups(context, release, options)
+    regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
+    has_details = options.evidence or options.download or options.ticket or options.deadline
+    if not (options.has_files or has_details or options.waive or lift or person):
+        if regular:
             return _join(context, regular[0], options)
-        params, files = gather_release(context, options, Action.RELEASE)
-        params = replace(params, lift=lift, on_behalf_of=person)
-        draft = draft_request(agent, params, at=now()).request
-        if find_same_request(agent, params, draft):
-            return submit_request(context, params, files, options)
-        for ceremony in regular if not has_details else ():
-            if ceremony.request.signer != context.name and has_same_content(ceremony.request, draft):
-                return _join(context, ceremony, options)
-        rivals = [group for group in groups if not can_escalate(group[0].request, draft)]
-        params = replace(params, replaces=choose_replaced(context, rivals, options))
+        if options.reason is None and (interrupted := find_resumable(agent, release)):
+            return resume(context, interrupted, options)
+    params, files = gather_release(context, options, Action.RELEASE)
+    params = replace(params, lift=lift, on_behalf_of=person)
+    draft = draft_request(agent, params, at=now()).request
+    if find_same_request(agent, params, draft):
         return submit_request(context, params, files, options)
+    for ceremony in regular if not has_details else ():
+        if ceremony.request.signer != context.name and has_same_content(ceremony.request, draft):
+            return _join(context, ceremony, options)
+    rivals = [group for group in groups if not can_escalate(group[0].request, draft)]
+    params = replace(params, replaces=choose_replaced(context, rivals, options))
+    return submit_request(context, params, files, options)
 
 
 def _join(context: CommandContext, ceremony: CeremonyState, options: ReleaseRequestOptions) -> int:

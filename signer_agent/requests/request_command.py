@@ -24,17 +24,17 @@ also signs your approval. To resume an upload, run the same command again.
   quorumseal request widget@1.0 widget.tar.gz
   quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
 
-To request the same files again, for example after a request has expired:
+To repeat a request that has expired or that a policy change interrupted, or to
+request a release that became invalid because a key was revoked, omit the files:
 
   quorumseal request widget@1.0
 
-To resume your requests after a policy change, or to request reapproval of
-releases that became invalid because a key was revoked:
+To do that for all of your interrupted requests and all invalid releases:
 
   quorumseal request --reapprove"""
 _EVERY_MODE: Final = {"json", "typed", "home", "yes", "no_approve", "no_upload"}
 """The options that every mode accepts. They are harmless if a mode never prompts, approves, or uploads."""
-_REAPPROVAL: Final = {"reapprove", "deadline", "reason", "check", "role", "accept_warnings", "source", "out"}
+_REAPPROVAL: Final = {"reapprove", "deadline", "reason", "role", "source", "out"}
 _JOB: Final = {"as_job", "print_audience", "release", "files", "image", "evidence", "download", "ticket"}
 
 
@@ -69,7 +69,8 @@ def run(options: Options) -> int:
         return _request_as_job(options)
     if options.reapprove:
         return _request_reapproval(options)
-    return request_release(options, lift=options.lift, person=options.person)
+    with open_context(options) as context:
+        return request_release(context, options, lift=options.lift, person=options.person)
 
 
 def _has_other_options(options: Options, accepted: set[str]) -> bool:

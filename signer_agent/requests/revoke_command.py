@@ -142,7 +142,7 @@ def _join(
     ends = context.record(params.release).request(digests[0]).hold_ends
     until = f", which would end on {time_text(ends)}" if ends else ""
     comment = obtain_consent(
-        context, f"Approve {subject}{describe_approval([approval])}{until}?", review, choices
+        context, f"Approve {subject}{describe_approval(approval)}{until}?", review, choices
     )
     agent.open_signing_key()
     is_approver = False

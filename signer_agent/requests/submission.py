@@ -130,7 +130,7 @@ def submit_request(
     choices = ApprovalOptions.of(options)
     approval = draft_checked_approval(context, review, choices)
     noun = "revocation" if request.action is Action.REVOKE else request.action
-    roles = describe_approval([approval])
+    roles = describe_approval(approval)
     question = f"Request this {noun} and approve it{roles}?" if roles else f"Request and approve this {noun}?"
     comment = obtain_own_consent(
         context, f"Approve this {noun}{roles}?" if earlier else question, review, choices

@@ -82,7 +82,7 @@ def approve(
         question = describe_both("Approve", draft, also)
     else:
         draft = draft_checked_approval(context, review, options)
-        question = f"Approve {subject}{describe_approval([draft])}?"
+        question = f"Approve {subject}{describe_approval(draft)}?"
     comment = obtain_consent(context, question, review, options)
 
     # If the regular approval completes the release, the emergency would only use up the quota.

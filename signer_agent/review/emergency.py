@@ -118,8 +118,8 @@ def draft_regular_approval(
 
 def describe_both(verb: str, emergency: Approval, regular: Approval | None) -> str:
     """Return the question that asks for the approval of an emergency, and possibly of its regular request."""
-    also = f" This is also your permanent, regular approval{describe_approval([regular])}." if regular else ""
-    return f"{verb} the emergency release{describe_approval([emergency])}?{also}"
+    also = f" This is also your permanent, regular approval{describe_approval(regular)}." if regular else ""
+    return f"{verb} the emergency release{describe_approval(emergency)}?{also}"
 
 
 def draw_consequences(context: CommandContext, emergency: Request, regular: Review | None) -> None:

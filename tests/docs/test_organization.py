@@ -153,10 +153,11 @@ def test_the_team_recovers_from_a_stolen_laptop(team: ProcessOrg) -> None:
     guide.run("alice", "quorumseal policy sign --since")
     guide.run("bob", "quorumseal policy sign")
     guide.run("alice", "quorumseal request")
-    for name in "bob", "carol-new":
+    for name in "alice", "bob", "carol-new":
         team.computer(f"{name}/archive")
         team.copy_to(f"{name}/archive/widget@1.1", team.computer("alice") / "widget-1.1.tar.gz")
     guide.run("bob", "quorumseal approve")
+    team.run("alice", "approve --reapprove archive --yes")
     team.run("carol-new", "approve --reapprove archive --yes --accept-warnings not-approved-by-you")
     assert [team.state(version) for version in ("1.0", "1.1")] == ["approved", "approved"]
     guide.check_all_ran()

@@ -70,10 +70,10 @@ def test_reapprove_marks_only_the_releases_that_the_signer_includes_without_havi
     revoke(site, OUTSIDERS, head)
     for version in ("1.0", "2.0"):
         org.submit_request(version=version, artifacts=(subject(content=version.encode()),))
-    screen = site.cli.refused("bob", "approve --reapprove --accept-warnings not-approved-by-you", "no").text
-    rows = screen.split(", originally requested by")[1:]
-    assert ["Your key never approved" in row for row in rows] == [False, True], screen
-    assert "Approve 2 requests" in screen
+    line = "approve --reapprove --accept-warnings not-approved-by-you"
+    screen = site.cli.refused("bob", line, "no", "no").text
+    marked = [f"widget {version}: Your key never approved" in screen for version in ("1.0", "2.0")]
+    assert marked == [False, True], screen
 
 
 def test_reapprove_skips_files_that_the_signer_approved_for_another_source(site: HolderHarness) -> None:

@@ -118,7 +118,8 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     assert team.verify("1.1").code == "release.revoked_key"
     team.run("alice", "request --reapprove --yes")
     team.build("1.1")  # for the new laptop
-    team.run("bob", "approve --reapprove --yes")
+    for name in "alice", "bob":
+        team.run(name, "approve --reapprove --yes")
     team.run("carol-new", "approve --reapprove --yes --accept-warnings not-approved-by-you")
     team.publish("widget@1.1")
     assert [team.verify(version).exit for version in ("1.0", "1.1", "1.2")] == [0, 0, 4]

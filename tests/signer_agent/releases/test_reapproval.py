@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After a key theft, releases are reapproved in bulk, except that releases with warnings are skipped."""
+"""After a key theft, ``--reapprove`` loops over the invalid releases, and skips those with problems."""
 
 import pytest
 
@@ -31,19 +31,28 @@ def open_versions(people: CliOrg) -> list[str]:
     return [ceremony_state.request.version for ceremony_state in people.org.state.open_ceremonies.values()]
 
 
-def test_reapprove_requests_each_invalidated_release_once_and_approves_all_with_one_prompt(
+def test_reapprove_requests_each_invalidated_release_once_and_approves_each_at_its_own_prompt(
     robbed: CliOrg,
 ) -> None:
-    robbed.run("rita", "request --reapprove", "yes")
+    robbed.run("rita", "request --reapprove", "yes", "yes")
     robbed.refused("bob", "request --reapprove", exit_code=0)
     assert open_versions(robbed) == ["2.0", "3.0"]
     robbed.refused("rita", "approve --reapprove archive", exit_code=0)
-    robbed.run("alice", "approve --reapprove archive", "yes")
+    robbed.run("alice", "approve --reapprove archive", "yes", "yes")
     robbed.refused("alice", "approve --reapprove archive", exit_code=0)
     assert STAND_IN in robbed.refused("carol", "approve --reapprove archive --yes").text
-    records = robbed.run("carol", f"approve --reapprove archive {STAND_IN} --yes --json").json["releases"]
-    assert [record["verdict"]["state"] for record in records] == ["approved", "approved"]
+    answer = robbed.run("carol", f"approve --reapprove archive {STAND_IN} --yes --json")
+    assert answer.json == {"done": True, "left_out": {}}
+    assert all(robbed.ceremony_states(version)[-1].is_committed for version in ("2.0", "3.0"))
     robbed.refused("rita", "request --reapprove", exit_code=0)
+
+
+def test_a_release_that_the_signer_declines_is_skipped(robbed: CliOrg) -> None:
+    answer = robbed.run("rita", "request --reapprove", "no", "yes", exit_code=3)
+    assert "some of these releases may be the attacker's" in answer.text
+    assert open_versions(robbed) == ["3.0"]
+    robbed.paste("rita", answer, "yes")
+    assert open_versions(robbed) == ["3.0", "2.0"]
 
 
 def test_reapprove_skips_releases_with_changed_or_missing_files_and_approves_the_rest(robbed: CliOrg) -> None:
@@ -83,17 +92,15 @@ def test_reapprove_excludes_new_releases_and_requests_that_arrive_during_the_pro
         rule(action, QUORUM, REQUESTER_ROLES, requester_counts=True) for action in ("release", "revoke")
     )
 )
-def test_a_requester_who_can_approve_also_reapproves_releases_whose_files_are_available(
-    robbed: CliOrg,
-) -> None:
+def test_a_requester_who_can_approve_reapproves_only_with_the_approve_command(robbed: CliOrg) -> None:
     robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
-    robbed.run("alice", "request --reapprove --yes")
-    assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["alice"], [])
+    robbed.run("alice", "request --reapprove", "yes", "yes")
+    assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], [])
     robbed.run("alice", "approve --reapprove archive --yes")
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["alice"], ["alice"])
 
 
-def test_reapproving_a_release_that_lifted_a_revocation_keeps_the_lift_and_warns_of_it(
+def test_reapproving_a_release_that_lifted_a_revocation_needs_an_explicit_lift(
     people: CliOrg,
 ) -> None:
     org = people.org
@@ -102,9 +109,11 @@ def test_reapproving_a_release_that_lifted_a_revocation_keeps_the_lift_and_warns
     head = org.state.witness_state.head
     org.release(by="alice dan", lifts=lifts)
     revoke_dan(org, head)
-    assert "This request lifts a revocation" in people.run("rita", "request --reapprove --yes").text
+    answer = people.refused("rita", "request --reapprove --yes --json")
+    assert answer.json["left_out"] == {"widget@1.0": "release.revoked"}
+    people.run("rita", "request widget@1.0 --lift --yes")
     assert people.ceremony_states()[-1].request.lifts == lifts
-    assert "This release has warnings: lift" in people.refused("alice", "approve --reapprove --yes").text
+    assert "The request lifts the revocation" in people.refused("alice", "approve --reapprove --yes").text
 
 
 def test_running_reapprove_twice_across_an_air_gap_requests_each_release_once(robbed: CliOrg) -> None:

@@ -9,10 +9,11 @@ from quorumseal.cli.main import main
 
 CONTENTS = ["--evidence file", "--download https://acme.example/files", "--ticket T-1"]
 EXCEPTIONS = ["--waive tests", "--lift", "--for bob"]
-SIGNING = ["--deadline 2d", "--reason why", "--check tests", "--role qa", "--accept-warnings lift"]
+SIGNING = ["--deadline 2d", "--reason why", "--role qa"]
+REVIEWING = ["--check tests", "--accept-warnings lift"]
 AIR_GAP = ["--from log", "--out signed"]
 HARMLESS = ["--yes", "--no-approve", "--no-upload", "--home home", "--json"]
-OPTIONS = [*CONTENTS, *EXCEPTIONS, *SIGNING, *AIR_GAP, *HARMLESS]
+OPTIONS = [*CONTENTS, *EXCEPTIONS, *SIGNING, *REVIEWING, *AIR_GAP, *HARMLESS]
 
 
 @pytest.fixture(autouse=True)

@@ -61,14 +61,14 @@ def test_41_requests_continue_with_one_command_per_person_after_somebody_is_remo
     (people.directory / ARTIFACT).unlink()
     org.change(**WITHOUT_DAN)
 
-    people.run("rita", "request --reapprove", "yes")
+    people.run("rita", "request --reapprove --yes")
     assert [
         ceremony_state.request.version for ceremony_state in org.state.open_ceremonies.values()
     ] == versions
     listed = people.run("alice", "list")
     assert "you can renew 41 of your approvals" in listed.text
     assert listed.out.endswith("quorumseal approve --reapprove\n")
-    people.run("alice", "approve --reapprove", "yes")
+    people.run("alice", "approve --reapprove --yes")
     for ceremony_state in [*org.state.open_ceremonies.values()]:
         assert org.ceremony_state_of(org.approve(ceremony_state.request, "carol")).is_committed
     people.refused("rita", "request --reapprove", exit_code=0)
@@ -81,14 +81,12 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
         answer = approved.run("rita", command, exit_code=exit_code)
         assert "interrupted by a policy change" in answer.text
         assert answer.out.endswith("quorumseal request --reapprove\n")
-    assert (
-        "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", exit_code=0).text
-    )
+    assert "must first be resumed" in approved.refused("alice", "approve --reapprove", exit_code=0).text
     assert (
         "To resume the request under the new policy, ask rita to run"
         in approved.run("alice", "show widget@1.0").text
     )
-    assert "Ask alice to renew their approvals" in approved.run("rita", "request --reapprove --yes").text
+    assert "You resumed the request" in approved.run("rita", "request widget@1.0", "yes").text
     assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --reapprove\n")
     approved.refused("bob", "approve --reapprove --yes", exit_code=0)
     approved.run("alice", "approve --reapprove --yes")
@@ -125,7 +123,7 @@ def test_a_request_with_other_files_is_left_out_for_a_review(approved: CliOrg) -
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --reason Faster. --yes")
     answer = approved.refused("alice", "approve --reapprove --yes")
     assert "not an unchanged continuation" in answer.text
-    assert answer.out.splitlines()[-1].endswith("quorumseal approve widget@1.0")
+    assert "quorumseal approve widget@1.0 --request" in answer.out.splitlines()[-1]
 
 
 @pytest.mark.parametrize(("who", "command"), [("alice", "approve"), ("rita", "request")])
@@ -167,9 +165,9 @@ def test_an_invalidated_release_that_the_signer_rejected_is_not_reapproved(
     end_request(people, ending)
     assert "APPROVED" not in people.run("alice", "list").text
     people.run("rita", "request --reapprove --yes")
-    assert left_out(people, "alice", "approve --accept-warnings rejected-by-you --reason Hurry.") == [
-        "review.warnings"
-    ]
+    accepting = "approve --accept-warnings rejected-by-you,not-approved-by-you"
+    assert left_out(people, "alice", accepting) == ["review.warnings"]
+    people.refused("alice", f"{accepting} --reapprove --yes --reason Hurry.", exit_code=2)
 
 
 @pytest.mark.parametrize("is_rebuilt", [False, True])
@@ -247,7 +245,7 @@ def test_an_approval_is_not_renewed_if_its_baseline_release_became_invalid(peopl
     assert "may have been compared with" in people.refused("alice", "approve --reapprove --yes").text
 
 
-def test_an_invalidated_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
+def test_an_invalidated_release_with_unreadable_notes_does_not_block_the_others(people: CliOrg) -> None:
     org, good_until = people.org, people.org.state.witness_state.head
     org.release(by="alice dan")
     unreadable = org.force_request("bob", version="6.6", notes={"future_field": 1})

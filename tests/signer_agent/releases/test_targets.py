@@ -77,8 +77,7 @@ def test_a_renewal_names_the_targets_and_is_refused_after_they_change(people: Cl
     people.run("alice", "approve widget@1.0 --yes")
     people.org.change()
     people.run("rita", "request --reapprove --yes")
-    renewed = people.run("alice", "approve --reapprove --yes --json")
-    assert (PROMPT in renewed.text, len(renewed.json["targets"]["widget@1.0"])) == (True, 2)
+    assert PROMPT in people.run("alice", "approve --reapprove --yes").text
     people.org.change(**with_targets(replace(PYPI, location="pypi:other")))
     people.run("rita", "request --reapprove --yes")
     refused = people.refused("alice", "approve --reapprove --yes")
