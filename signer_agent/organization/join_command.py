@@ -128,7 +128,7 @@ def run(options: Options) -> int:
             screen.command("If you have a new invitation, run:", home.command("join -"))
         _report_joined(agent, state, screen, is_invited=sent is not None, as_json=options.json)
         if is_first_time and not (is_air_gapped or options.json):
-            screen.command("To have your agent check the log continuously:", home.command("agent run"))
+            screen.command("To run your agent continuously:", home.command("agent run"))
     return ExitCode.DONE
 
 
