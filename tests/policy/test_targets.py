@@ -90,7 +90,7 @@ def test_a_target_gets_emergency_releases_unless_it_opts_out(line: str, signed: 
 
 
 def test_the_example_in_the_comments_is_valid() -> None:
-    (example,) = re.findall(r"# \[targets.*?\n\n", write_policy_config(read_policy_config(FILE)), re.DOTALL)
+    (example,) = re.findall(r"# \[targets.*\n(?:#.*\n)*", write_policy_config(read_policy_config(FILE)))
     config = read_policy_config(FILE + re.sub("(?m)^# ", "", example))
     assert [target.location for target in config.settings.targets or ()] == ["pypi:widget"]
 
