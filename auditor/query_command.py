@@ -8,21 +8,18 @@ from typing import Final
 
 from auditor.log_source import LogSource, SourceOptions, add_source_options, open_audit
 from auditor.log_verification.context import AuditContext
-from auditor.queries.catalog import QUERIES, SIGNED
-from auditor.queries.people_report import list_signed
+from auditor.queries.catalog import QUERIES
 from auditor.queries.summary import coverage_json, exit_code_for_gaps
 from auditor.screens import draw_coverage, draw_rows
+from quorumseal.audit.catalog import AuditQuery
 from quorumseal.audit.rows import AuditRow, write_csv
 from quorumseal.errors import UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 
-_QUERIES: Final = {name: query for name, (query, _) in QUERIES.items()} | {"signed": SIGNED}
-
 ABOUT: Final = "Verify the log, and then run one of these queries:\n\n" + "\n".join(
-    f"  {'signed NAME' if query is SIGNED else name:16}{query.description}"
-    for name, query in _QUERIES.items()
+    f"  {name:16}{query.description}" for name, (query, _) in QUERIES.items()
 )
 
 
@@ -30,29 +27,23 @@ class Options(SourceOptions):
     """The options of ``quorumseal audit query``."""
 
     query: str
-    signer: str | None
     csv: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("query", choices=_QUERIES, metavar="QUERY", help="one of the queries listed above")
-    parser.add_argument("signer", nargs="?", metavar="NAME", help="for signed: a signer or a key fingerprint")
+    parser.add_argument("query", choices=QUERIES, metavar="QUERY", help="one of the queries listed above")
     parser.add_argument("--csv", action="store_true", help="print the results as CSV")
     add_source_options(parser, as_option=True)
 
 
 def run(options: Options) -> int:
-    name, signer, source = options.query, options.signer, LogSource.of(options)
-    if (signer is None) == (name == "signed"):
-        problem = "requires a NAME" if signer is None else "does not take an argument"
-        reason, command = f"audit query {name} {problem}", "quorumseal audit query --help"
-        raise UserFacingError("usage.arguments", reason, "To list the queries:", command=command)
+    name, source = options.query, LogSource.of(options)
     if options.csv and options.json:
         raise UserFacingError("usage.arguments", "--csv and --json cannot be combined", "Remove one of them.")
-    query = _QUERIES[name]
+    query, run_query = QUERIES[name]
     with open_audit(source, options) as audit:
         audit.fetch_texts()
-        rows = QUERIES[name][1](audit) if signer is None else list_signed(audit, signer)
+        rows = run_query(audit)
         if options.json:
             listed = [row.to_json() for row in rows]
             print_json({"query": name, **coverage_json(audit), "count": len(listed), "rows": listed})
@@ -60,12 +51,13 @@ def run(options: Options) -> int:
             sys.stdout.writelines(write_csv(query.columns.split(), rows))
             draw_coverage(Screen(sys.stderr), audit, at=datetime.now(UTC))
         else:
-            _draw(Screen(sys.stdout), list(rows), name, audit, source)
+            _draw(Screen(sys.stdout), list(rows), query, audit, source)
     return exit_code_for_gaps(audit)
 
 
-def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, source: LogSource) -> None:
-    query = _QUERIES[name]
+def _draw(
+    screen: Screen, rows: list[AuditRow], query: AuditQuery, audit: AuditContext, source: LogSource
+) -> None:
     answer = f"{count_text(len(rows), query.noun, query.plural)} {audit.period_text}"
     exceptions = sum(row.is_exception for row in rows) if query.heading else 0
     answer += f"; {count_text(exceptions, 'exception')}" if 0 < exceptions < len(rows) else ""

@@ -7,18 +7,16 @@ from typing import Final
 
 from auditor.log_verification.coordinator_violations import ViolationDetector
 from auditor.log_verification.temporary_store import TemporaryStore
+from quorumseal.audit.formatting import statement_in
 from quorumseal.audit.statement_index import audit_keys_of, references_of
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
+from quorumseal.kernel.entries import Entry, EntryType, read_entry
 from quorumseal.kernel.log_proofs import load_note_key
-from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.proofs.log.signed_note import open_checkpoint
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.log_state import LogState, StagedEntry, apply_note, stage_entry, start_log
 from quorumseal.replay.seals import is_cosignature
-from quorumseal.replay.statement_checks import open_declaration
 from quorumseal.rpc.transfer_files import Item, SplitViewProof
 from quorumseal.rpc.transport import LogPage, split_into_pages
 from quorumseal.statements.attachments import Attachment
@@ -29,9 +27,9 @@ MAX_SPLIT_VIEW_PROOFS: Final = 8
 """The number of proofs that are read from one copy. One valid proof is enough, and each can be large."""
 
 
-def signed_by(name_or_key: str) -> str:
-    """Return the index key for all statements by a signer, given the signer's name or a key ID."""
-    return f"audit by {name_or_key}"
+def signed_by(name: str) -> str:
+    """Return the index key for all statements by a signer."""
+    return f"audit by {name}"
 
 
 class SignedLog(Frozen):
@@ -117,12 +115,13 @@ class Replay:
         match entry.type:
             case EntryType.STATEMENT:
                 ceremony = staged.state.open_ceremonies[entry.ceremony or ""]
-                signed: tuple[Statement, Key] = ceremony.request, ceremony.ceremony.request_key
+                statement: Statement = ceremony.request
+                key = ceremony.ceremony.request_key
                 if entry.previous is not None:
                     latest = ceremony.ceremony.decisions[-1]
-                    signed = latest.decision, latest.key
-                self.detector.inspect_statement(*signed, ceremony, entry, before)
-                self._index(*signed, entry)
+                    statement, key = latest.decision, latest.key
+                self.detector.inspect_statement(statement, key, ceremony, entry, before)
+                self._index(statement, entry)
             case EntryType.COMMIT | EntryType.ABORT:
                 self.detector.inspect_ending(entry, before)
                 self.store.cache_ended_ceremony(before.open_ceremonies[entry.ceremony or ""], before.size)
@@ -133,12 +132,12 @@ class Replay:
                     self.detector.report_invalid_note(error, entry, before)
                     return staged
                 if not is_cosignature(entry):
-                    self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
+                    self._index(statement_in(entry), entry)
             case _:
                 pass  # The kernel has already verified all other entries.
         return staged
 
-    def _index(self, statement: Statement, key: Key, entry: Entry) -> None:
+    def _index(self, statement: Statement, entry: Entry) -> None:
         signer = statement.signer
         if isinstance(statement_notes(statement), Unreadable):
             # An honest coordinator accepts rejections and key blocks with any notes. If their unreadable
@@ -147,7 +146,7 @@ class Replay:
                 self.detector.unreadable_objections[signer].append(entry.at)
             else:
                 self.detector.unreadable[f"notes that {signer} signed"].append(entry.at)
-        for label in (signed_by(signer), signed_by(key.id), *audit_keys_of(statement)):
+        for label in (signed_by(signer), *audit_keys_of(statement)):
             self.store.label(self.size, str(label))
         for reference in references_of(statement, entry.at):
             self.store.add_reference(reference)

@@ -49,7 +49,4 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
     ),
     **EXCEPTION_QUERIES,
 }
-SIGNED: Final = AuditQuery("Everything that a signer or a key has signed", "signature", "signatures",
-                      "signer type release needed_for_quorum key")
-"""``SIGNED`` is not in ``QUERIES`` because it takes an argument."""
 # fmt: on

@@ -1,25 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for who had which roles, and for everything that a signer or a key has signed."""
+"""The query for who had which roles, and when."""
 
 from collections.abc import Iterator
 from datetime import datetime
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.replay import signed_by
-from quorumseal.audit.formatting import request_of, request_text, statement_in, statement_noun
-from quorumseal.audit.keys_report import fingerprint_of
 from quorumseal.audit.rows import AuditRow
-from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.tally import count
-from quorumseal.policy.fingerprints import fingerprint, read_fingerprint
-from quorumseal.record.severity import Severity
 from quorumseal.replay.policy_lookup import LoggedPolicy
-from quorumseal.rules.release_validity import validity_of
 from quorumseal.statements.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import day_text
-from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class RoleAssignment(Frozen):
@@ -79,61 +71,3 @@ def _describe(
             "last_signed_at": last,
         },
     )
-
-
-def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
-    """Yield a row for everything that a signer has signed with any of their keys, or that one key has signed.
-
-    Args:
-        audit: The verified log.
-        who: A signer's name, a key ID, or a key fingerprint.
-    """
-    keys = {
-        key.id
-        for name, key in audit.owners.values()
-        if read_fingerprint(who) in (name, key.id, fingerprint(key))
-    }
-    if not keys:
-        reason = f"No policy has ever listed a signer or key named {shell_quote(who)}"
-        raise UserFacingError("usage.arguments", reason, "Specify a signer's name or a key's fingerprint.")
-    rows = [row for key in sorted(keys) for row in _list_statements(key, audit)]
-    for logged in audit.policies():
-        signing = (listed for listed in logged.root.signers_of(logged.signed.policy) if listed.key.id in keys)
-        for signer, key in signing if audit.period.has(logged.entry.at) else ():
-            cells = {
-                "signer": signer.name,
-                "type": "policy",
-                "release": None,
-                "needed_for_quorum": None,
-                "key": fingerprint(key),
-            }
-            rows.append(AuditRow(at=logged.entry.at, message=f"{signer.name} signed a policy", cells=cells))
-    return iter(sorted(rows, key=lambda row: row.at))
-
-
-def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
-    for logged in audit.store.scan(signed_by(key)):
-        if not audit.period.has(logged.entry.at):
-            continue
-        statement = statement_in(logged.entry)
-        ceremony = audit.store.ceremony(request) if (request := request_of(statement)) else None
-        message, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
-        if ceremony is not None:
-            message += f": {request_text(ceremony.request)}"
-        if ceremony is not None and ceremony.is_committed and logged in ceremony.chain:
-            is_needed = not count(ceremony.ceremony, ceremony.ceremony.policy, {key}).is_approved
-            is_invalid = key in validity_of(ceremony, audit.state, audit.store, at=audit.at).void_keys
-            message += ", which depends on this signature" if is_needed else ", which has a quorum without it"
-            message += "; the key had already been stolen" if is_invalid else ""
-        yield AuditRow(
-            at=logged.entry.at,
-            severity=Severity.WARNING if is_invalid else Severity.FACT,
-            message=message,
-            cells={
-                "signer": statement.signer,
-                "type": statement_noun(statement),
-                "release": ceremony.release if ceremony else None,
-                "needed_for_quorum": is_needed,
-                "key": fingerprint_of(key, audit),
-            },
-        )

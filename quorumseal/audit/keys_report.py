@@ -151,7 +151,7 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditS
         wrote=texts(reason),
         cells={
             "owner": incident.owner,
-            "keys": tuple(sorted(fingerprint_of(key, audit) for key in keys)),
+            "keys": tuple(sorted(_fingerprint_of(key, audit) for key in keys)),
             "blocked_by": tuple(sorted(incident.blockers)),
             "blocked_at": incident.blocked_at,
             "unblocked_at": incident.unblocked_at,
@@ -165,7 +165,7 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditS
     )
 
 
-def fingerprint_of(key: str, audit: AuditScope) -> str:
+def _fingerprint_of(key: str, audit: AuditScope) -> str:
     """Return a key's fingerprint, because ``join`` and ``policy show`` display fingerprints, not key IDs."""
     return fingerprint(audit.owners[key][1]) if key in audit.owners else key
 

@@ -21,8 +21,6 @@ def test_failed_authorized_and_completed_deliveries_are_listed_and_are_not_excep
     assert check(org).exit == 0
     assert [row["outcome"] for row in ask(org, "deliveries")] == ["failed", "refused", "delivered"]
     assert ask(org, "releases")[0]["deliveries"] == ["index: delivered", "site: pending"]
-    assert {row["type"] for row in ask(org, "signed pub")} == {"receipt"}
-    assert "go-ahead" in {row["type"] for row in ask(org, "signed bob")}
 
 
 @pytest.mark.parametrize(

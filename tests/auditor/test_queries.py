@@ -129,8 +129,7 @@ def test_a_revoked_key_has_one_fingerprint_in_all_queries_and_its_cutoff_is_show
 ) -> None:
     [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
     assert known_as in lost["keys"]
-    for question in ("approvals", "signed dan"):
-        assert {row["key"] for row in ask(quarter, question) if row["signer"] == "dan"} == {known_as}
+    assert {row["key"] for row in ask(quarter, "approvals") if row["signer"] == "dan"} == {known_as}
     assert lost["valid_until"].startswith("2024-02-07")
     assert "The key's signatures are valid up to 7 Feb 2024" in check(quarter).text
 
@@ -159,19 +158,6 @@ def test_the_keys_query_lists_blocks_without_a_revocation_and_revocations_withou
     ]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("who", ["dan", key("dan").id, fingerprint(key("dan"))])
-def test_the_signed_query_finds_a_revoked_key_by_owner_key_id_or_fingerprint(
-    who: str, quarter: InMemoryOrg
-) -> None:
-    rows = ask(quarter, f"signed {who}")
-    assert [(row["release"], row["needed_for_quorum"], row["severity"]) for row in rows] == [
-        ("widget@1.2", True, "fact"),
-        ("widget@3.0", True, "warning"),
-        ("widget@3.1", True, "warning"),
-    ]
-
-
 def test_the_people_query_lists_each_persons_roles_over_time() -> None:
     org = auditable_org()
     org.wait(30 * DAY)
@@ -185,7 +171,6 @@ def test_the_people_query_lists_each_persons_roles_over_time() -> None:
         "carol",
         "dan",
     ]
-    assert [row["type"] for row in ask(org, "signed bob")] == ["policy", "policy"]
 
 
 def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_requests() -> None:
@@ -244,7 +229,7 @@ def test_missing_findings_make_a_log_audit_incomplete_and_fail_an_audit_pack() -
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("question", [*QUERIES, "signed alice"])
+@pytest.mark.parametrize("question", QUERIES)
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: InMemoryOrg) -> None:
     rows, line = ask(quarter, question), f"audit query {question} --log {export_for_audit(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
@@ -273,8 +258,6 @@ def test_a_hostile_reason_cannot_inject_csv_formulas_or_terminal_escapes(text: s
 @pytest.mark.parametrize(
     "line",
     [
-        "query signed --log {copy}",
-        "query signed nobody --log {copy}",
         "query people alice --log {copy}",
         "query people --csv --json --log {copy}",
         "check {copy} --since 2024-13",

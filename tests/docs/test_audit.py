@@ -9,7 +9,7 @@ import tarfile
 
 import pytest
 
-from auditor.queries.catalog import QUERIES, SIGNED
+from auditor.queries.catalog import QUERIES
 from tests.docs.guide import DOCS, Guide
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
@@ -93,5 +93,5 @@ def test_the_guides_for_approvers_and_auditors_work_as_shown(team: ProcessOrg) -
 
 def test_the_reference_names_every_query_and_column() -> None:
     named = set(re.findall("`([a-z_-]+)[ A-Z]*`", (DOCS / "reference/audit-queries.md").read_text()))
-    queries = [SIGNED, *(query for query, _ in QUERIES.values())]
+    queries = [query for query, _ in QUERIES.values()]
     assert {*QUERIES, *(column for query in queries for column in query.columns.split())} <= named

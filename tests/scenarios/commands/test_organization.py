@@ -133,8 +133,9 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     )
     assert (lost["affected_releases"], lost["reapproved"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
     assert (lost["still_invalid"], found["violations"]) == ([], [])
-    rows = team.run("bob", "audit query signed carol --json").json["rows"]
-    assert [(row["release"], row["key"] in lost["keys"]) for row in rows if row["release"]] == [
+    rows = team.run("bob", "audit query approvals --json").json["rows"]
+    carols = (row for row in rows if row["signer"] == "carol")
+    assert [(row["release"], row["key"] in lost["keys"]) for row in carols] == [
         ("widget@1.0", True),
         ("widget@1.1", True),
         ("widget@1.2", True),
