@@ -59,9 +59,9 @@ class AgentContext:
         return self._agent.home.directory
 
     @property
-    def fetch_prefixes(self) -> Sequence[str]:
-        """The ``fetch`` setting, which lists the permitted private addresses and image repositories."""
-        return self._agent.settings.fetch
+    def allowed_registries(self) -> Sequence[str]:
+        """The ``registries`` setting, which lists the permitted image repositories and private addresses."""
+        return self._agent.settings.registries
 
     def synced_log(self) -> tuple[LogState, LogHistory]:
         """Update the agent's replica, and return its state and history."""

@@ -210,7 +210,6 @@ class OidcAdmission:
             version=release[1],
             artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),
             evidence={name: digest_of(data) for name, data in files.items()},
-            download=sent.download_url or None,
             ticket=sent.ticket or None,
         )
         with self._submit_lock:
@@ -284,7 +283,6 @@ def _draft_request(
         on_behalf_of=person,
         notes=RequestNotes(
             deadline=deadline,
-            download=params.download,
             evidence=evidence,
             ticket=params.ticket,
             vetoes=vetoes or None,

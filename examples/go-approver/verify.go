@@ -186,7 +186,7 @@ func (o *organization) verifyRequest(e *pb.Envelope) (*openRequest, error) {
 
 // The fields of notes that docs/reference/statements.md defines. Any other field could be a restriction.
 var (
-	requestNotes = strings.Fields("deadline download escalates evidence reason ticket vetoes")
+	requestNotes = strings.Fields("deadline escalates evidence reason ticket vetoes")
 	policyNotes  = strings.Fields(`accounts agents blocks break_glass_per_quarter deadline_seconds drill
 		discarded jobs max_extensions report_within_seconds seal shipped sources status_url targets threshold_keys unblocks veto_window_seconds`)
 )

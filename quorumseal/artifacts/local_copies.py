@@ -39,9 +39,7 @@ class HashedFile(Frozen):
     path: str
     sha256: bytes
     is_downloaded: bool = False
-    """Whether the file is the requester's copy. If so, a matching hash is not independent evidence."""
-    is_stored: bool = False
-    """Whether the download came from the coordinator's artifact storage instead of the requester's URL."""
+    """Whether the file is the requester's upload. If so, a matching hash is not independent evidence."""
 
     @property
     def matches(self) -> bool:

@@ -58,7 +58,6 @@ def check_job(
         version=request.version,
         artifacts=request.artifacts,
         evidence={name: digest_of(data) for name, data in evidence.items() if name != TOKEN_FILE},
-        download=notes.download,
         ticket=notes.ticket,
     )
     push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, params, at=at)

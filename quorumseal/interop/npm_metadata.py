@@ -14,7 +14,7 @@ from base64 import b64encode
 from typing import Any, Final
 from urllib.parse import urljoin, urlsplit
 
-from quorumseal.artifacts.downloads import is_allowed
+from quorumseal.system.address_checks import is_allowed
 
 FIELDS: Final = (
     *("name", "version", "scripts", "bin", "directories", "os", "cpu", "libc", "engines", "_hasShrinkwrap"),

@@ -27,7 +27,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.statements.policy_settings import PolicySettings, TrustedCiJob
-from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
+from quorumseal.system.http_client import HttpRequestError, fetch
 
 MAX_CLOCK_SKEW: Final = timedelta(minutes=2)
 MAX_KEYS_BYTES: Final = 256 << 10
@@ -53,15 +53,13 @@ class JobRequestParams(Frozen):
     artifacts: tuple[Subject, ...]
     evidence: Mapping[str, str] = field(default_factory=dict)
     """The content digest of each evidence file by file name, excluding the token itself."""
-    download: str | None = None
     ticket: str | None = None
 
     @property
     def audience(self) -> str:
         """The ``aud`` claim that the token must have. This hash binds the token to these parameters."""
         artifacts: JsonValue = {subject.name: subject.to_json() for subject in self.artifacts}
-        texts = [self.download or "", *filter(None, [self.ticket])]
-        data: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), *texts]
+        data: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), self.ticket or ""]
         return f"quorumseal:{self.organization}:{digest_of(canonical_json(data))}"
 
 
@@ -162,16 +160,13 @@ def fetch_keys(issuer: str) -> IssuerKeys:
         UserFacingError: With the code ``job.issuer``, if the keys cannot be downloaded or parsed.
     """
 
-    def stay_at_issuer(address: str, _: str | None) -> None:
-        if address.split("/")[:3] != issuer.split("/")[:3]:
-            raise HttpRequestError("the issuer points to another server")
-
-    def fetch(address: str) -> FieldReader:
-        limits = FetchLimits(max_bytes=MAX_KEYS_BYTES, seconds=MAX_FETCH_SECONDS, check=stay_at_issuer)
-        return FieldReader(read_json(b"".join(chunk.data for chunk in fetch_chunks(address, limits))))
+    def fetch_json(address: str) -> FieldReader:
+        data = fetch(address, max_bytes=MAX_KEYS_BYTES, seconds=MAX_FETCH_SECONDS, same_origin=issuer)
+        return FieldReader(read_json(data))
 
     try:
-        listed = fetch(fetch(f"{issuer}/.well-known/openid-configuration").text("jwks_uri")).objects("keys")
+        configuration = fetch_json(f"{issuer}/.well-known/openid-configuration")
+        listed = fetch_json(configuration.text("jwks_uri")).objects("keys")
         return {fields.text("kid"): _read_key(fields) for fields in listed if fields.text("kty") == "RSA"}
     except (HttpRequestError, FormatError, PyJWTError, ValueError) as error:
         cause = error if isinstance(error, HttpRequestError) else "the response is not a list of keys"

@@ -20,7 +20,6 @@ from functools import partial
 from typing import Any, Final, TypeAlias
 from urllib.parse import quote, urlencode, urljoin
 
-from quorumseal.artifacts.downloads import is_allowed, is_public_address
 from quorumseal.frozen import Frozen, replace
 from quorumseal.oci.credentials import RegistryCredentials, find_credentials
 from quorumseal.oci.errors import ImageError
@@ -37,6 +36,7 @@ from quorumseal.oci.image_parser import (
 from quorumseal.oci.reference import ImageReference
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.statements.image_file_split import IMAGE_SCHEME
+from quorumseal.system.address_checks import is_allowed, is_public_address
 from quorumseal.system.http_client import (
     REDIRECTS,
     HttpClient,
@@ -95,7 +95,7 @@ class Allowlist(Frozen):
     prefixes: tuple[str, ...]
     """``oci://HOST/PATH`` allows repositories. ``https://HOST/PATH`` allows an internal server to which
     a registry redirects its clients for tokens or layers."""
-    advice: str = 'If you trust the host, add "{url}" to the fetch setting in your agent.toml.'
+    advice: str = 'If you trust the host, add "{url}" to the registries setting in your agent.toml.'
     """A template that tells the user how to allow a URL. ``{place}`` is ``{url}`` without the scheme."""
 
     def explain_error(self, reason: str, url: str) -> ImageError:

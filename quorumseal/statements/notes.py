@@ -23,7 +23,6 @@ from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
-    Address,
     ArtifactName,
     Bounds,
     Digest,
@@ -72,8 +71,6 @@ class RequestNotes(JsonObject):
     escalates: Digest | None = None
     """The regular request that a break-glass request escalates. See ``quorumseal.replay.escalation``."""
     reason: Digest | None = None
-    download: Address | None = None
-    """The URL of the directory from which approvers can download the artifacts."""
     evidence: tuple[Evidence, ...] = ()
     ticket: Annotated[str, text_format(check_ticket)] | None = None
     """The requester's reference to a change or incident ticket, which is untrusted text.

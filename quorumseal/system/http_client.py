@@ -2,7 +2,7 @@
 """An HTTP client for untrusted servers, with limits on destination addresses, size, and total time.
 
 ``HttpClient`` sends one request and never follows redirects. ``fetch`` and ``fetch_chunks`` use it to
-download a file, and check every redirect.
+download a file, and follow its redirects.
 
 The client defends against three attacks. A server that sends its response very slowly is disconnected when
 the deadline for the whole request passes. A server that sends too much is stopped by a size limit. To prevent
@@ -18,9 +18,8 @@ import ssl
 import threading
 import time
 from base64 import b64encode
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from functools import partial
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPResponse
 from math import inf
@@ -97,8 +96,6 @@ class HttpResponse(Frozen):
     status: int
     headers: Mapping[str, str]
     """The response headers, with lowercase names."""
-    length: int = 0
-    """The value of the Content-Length header, or 0 if the server did not send it."""
     body: bytes = b""
     """The response body. It is empty unless the caller passed ``max_bytes`` to ``HttpClient.call``."""
 
@@ -130,13 +127,8 @@ class HttpClient(Frozen):
         Raises:
             HttpRequestError: If the request fails or times out, or the body is larger than ``max_bytes``.
         """
-        received = bytearray()
         with self.open(method, url, headers, body) as (response, chunks):
-            for chunk in chunks if max_bytes else ():
-                received += chunk
-                if len(received) > max_bytes:
-                    raise HttpRequestError(f"the server sent more than {max_bytes:,} bytes")
-        return replace(response, body=bytes(received))
+            return replace(response, body=_join_chunks(chunks, max_bytes)) if max_bytes else response
 
     @contextmanager
     def open(
@@ -173,7 +165,7 @@ class HttpClient(Frozen):
                     raise TimeoutError
             with closing(response):
                 received = {name.lower(): value for name, value in response.headers.items()}
-                head = HttpResponse(status=response.status, headers=received, length=response.length or 0)
+                head = HttpResponse(status=response.status, headers=received)
                 try:
                     yield head, read_chunks(response)
                 except OSError as error:  # For example, the disk filled up while the caller stored the body.
@@ -247,63 +239,49 @@ def share_deadline(client: HttpClient) -> Callable[[], HttpClient]:
     return lambda: replace(client, seconds=max(end - time.monotonic(), 0))
 
 
-class FetchLimits(Frozen):
-    """The limits on one download, including all its redirects."""
-
-    max_bytes: int
-    seconds: float
-    min_bytes_per_second: float = inf
-    """A download that sustains at least this rate may take longer than ``seconds``."""
-    check: Callable[[str, str | None], None] | None = None
-    """A function that raises to forbid a URL. It gets None first, then each IP address of the host."""
+def fetch(url: str, *, max_bytes: int, seconds: float, same_origin: str | None = None) -> bytes:
+    """Download a URL into memory. This is ``fetch_chunks`` with a limit on the size."""
+    with closing(fetch_chunks(url, seconds=seconds, same_origin=same_origin)) as chunks:
+        return _join_chunks(chunks, max_bytes)
 
 
-class ResponseChunk(Frozen):
-    """A part of a response body."""
-
-    data: bytes
-    left: int
-    """The number of bytes that remain, or 0 if the server did not send a Content-Length header."""
-
-
-def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
-    """Download a URL into memory, following redirects. Raise ``HttpRequestError`` if the download fails."""
-    limits = FetchLimits(max_bytes=max_bytes, seconds=seconds)
-    return b"".join(chunk.data for chunk in fetch_chunks(url, limits))
-
-
-def fetch_chunks(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
+def fetch_chunks(url: str, *, seconds: float, same_origin: str | None = None) -> Generator[bytes, None, None]:
     """Download a URL, following redirects, and yield the body in chunks.
 
+    Args:
+        url: The URL to download.
+        seconds: The time limit for the download, including all its redirects.
+        same_origin: A URL whose scheme, host, and port every request must have.
+
     Raises:
-        HttpRequestError: If the request fails, the final status is not 200, or a limit is exceeded.
+        HttpRequestError: If the request fails or times out, or the final status is not 200.
     """
-    next_client = share_deadline(
-        HttpClient(seconds=limits.seconds, min_bytes_per_second=limits.min_bytes_per_second)
-    )
-    location = ""
+    next_client, location = share_deadline(HttpClient(seconds=seconds)), ""
     for _ in range(MAX_REDIRECTS + 1):
         try:
             url = urljoin(url, location).partition("#")[0]
-            address, client = parse_http_url(url), next_client()
+            address = parse_http_url(url)
         except ValueError:
             raise HttpRequestError("the URL is not http or https with a host and no user name") from None
-        if limits.check is not None:
-            limits.check(url, None)
-            client = replace(client, check_address=partial(limits.check, url))
-        with client.open("GET", address, _FETCH_HEADERS) as (response, chunks):
+        if same_origin is not None and url.split("/")[:3] != same_origin.split("/")[:3]:
+            raise HttpRequestError("the server points to another server")
+        with next_client().open("GET", address, _FETCH_HEADERS) as (response, chunks):
             if response.status in REDIRECTS and (location := response.headers.get("location", "")):
                 continue
             if response.status != HTTPStatus.OK:
                 raise HttpRequestError(f"the server responded with HTTP status {response.status}")
-            done = 0
-            for data in chunks:
-                done += len(data)
-                if max(done, response.length) > limits.max_bytes:
-                    raise HttpRequestError(f"the server sent more than {limits.max_bytes:,} bytes")
-                yield ResponseChunk(data=data, left=max(response.length - done, 0))
+            yield from chunks
             return
     raise HttpRequestError("the server redirected too many times")
+
+
+def _join_chunks(chunks: Iterable[bytes], max_bytes: int) -> bytes:
+    received = bytearray()
+    for chunk in chunks:
+        received += chunk
+        if len(received) > max_bytes:
+            raise HttpRequestError(f"the server sent more than {max_bytes:,} bytes")
+    return bytes(received)
 
 
 def _send_request(

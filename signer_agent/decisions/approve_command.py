@@ -22,7 +22,7 @@ from signer_agent.releases.release_argument import (
 from signer_agent.review.approval import ApprovalOptions, ConsentOptions, add_consent_options, approved_roles
 from signer_agent.review.approving import approve, choose_next
 from signer_agent.review.emergency import is_awaited
-from signer_agent.review.local_artifacts import ArtifactSources, FileOptions, add_file_options
+from signer_agent.review.local_artifacts import ArtifactSources
 
 ABOUT: Final = """\
 Review a release and sign your approval. Quorumseal compares your own copies of
@@ -30,7 +30,7 @@ the release files with the hashes in the request. It looks for files that you
 do not specify in the directory from your "artifacts" setting, and then in the
 current directory. It downloads the remaining files, and the previous release
 to compare them with, from the coordinator. With --yes, the files that you
-specify must be the whole release, unless you add --download.
+specify must be the whole release.
 
   quorumseal approve
   quorumseal approve widget@1.0 widget.tar.gz
@@ -46,17 +46,18 @@ became invalid because a key was revoked:
   quorumseal approve --reapprove"""
 
 
-class Options(AgentOptions, ConsentOptions, FileOptions, RequestIdOption):
+class Options(AgentOptions, ConsentOptions, RequestIdOption):
     """The options of ``quorumseal approve``."""
 
     release: str | None
+    files: list[str]
     reapprove: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("release", nargs="?", metavar="RELEASE", help="the release, as PRODUCT@VERSION")
-    add_file_options(parser)
+    add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
     add("--reapprove", action="store_true", help="approve all resumed requests and invalidated releases")
     add_request_option(parser)
     add_consent_options(parser, reason_help="why you accept the warnings, or another comment")
@@ -73,10 +74,7 @@ def run(options: Options) -> int:
     if release is None and not options.reapprove and (options.yes or options.request):
         reason = "--yes and --request need a release, so that a script cannot approve whatever is waiting"
         raise UserFacingError("usage.arguments", reason, "Give the release, such as widget@1.0.")
-    is_exclusive = bool(options.yes and arguments) and not options.download
-    sources = ArtifactSources(
-        paths=tuple(arguments), download=options.download, may_ask=not options.yes, is_exclusive=is_exclusive
-    )
+    sources = ArtifactSources(paths=tuple(arguments), is_exclusive=bool(options.yes and arguments))
     with open_context(options) as context:
         if options.reapprove:
             from signer_agent.requests.reapproval import approve_again

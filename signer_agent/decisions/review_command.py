@@ -27,13 +27,7 @@ from signer_agent.review.approval import describe_publication, publication_targe
 from signer_agent.review.approving import choose_next
 from signer_agent.review.emergency import draw_consequences, review_with_partner
 from signer_agent.review.evidence import save_evidence
-from signer_agent.review.local_artifacts import (
-    FILES_MISSING,
-    OTHER_BYTES,
-    ArtifactSources,
-    FileOptions,
-    add_file_options,
-)
+from signer_agent.review.local_artifacts import FILES_MISSING, OTHER_BYTES, ArtifactSources
 from signer_agent.review.review import UNREADABLE, Review
 
 ABOUT: Final = """\
@@ -45,25 +39,25 @@ to also see the lines that changed since the previous release.
   quorumseal review widget@1.0 --diff"""
 
 
-class Options(AgentOptions, ReleaseArgument, FileOptions, DiffOptions, RequestIdOption):
+class Options(AgentOptions, ReleaseArgument, DiffOptions, RequestIdOption):
     """The options of ``quorumseal review``."""
 
+    files: list[str]
     evidence_to: str | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
+    add = parser.add_argument
     add_release_argument(parser)
-    add_file_options(parser)
+    add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
     add_diff_options(parser)
-    parser.add_argument(
-        "--evidence-to", metavar="DIR", help="save the requester's evidence in a new directory"
-    )
+    add("--evidence-to", metavar="DIR", help="save the requester's evidence in a new directory")
     add_request_option(parser)
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
-    release, sources = options.release, ArtifactSources(paths=tuple(options.files), download=options.download)
+    release, sources = options.release, ArtifactSources(paths=tuple(options.files))
     with open_context(options, needs_coordinator=False) as context:
         group, screen = context.choose_group(release, options.request), context.screen
         ceremony = choose_next(context, group)
@@ -136,5 +130,4 @@ def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> t
         return "When you can access the registry, review the request again:", f"review {which}"
     if FILES_MISSING in codes:
         return "To check your copies of the files:", f"review {which} FILE"
-    arguments = [*map(shell_quote, sources.paths), *(["--download"] if sources.download else [])]
-    return "To approve the request:", " ".join(["approve", which, *arguments])
+    return "To approve the request:", " ".join(["approve", which, *map(shell_quote, sources.paths)])

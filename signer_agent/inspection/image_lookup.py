@@ -32,8 +32,8 @@ class ImageQuery(JsonObject):
     """The image's artifact name in the release request, or None to have the image lookup derive a name."""
     before: str | None = None
     """The digest of the image in the previous release, for comparison."""
-    fetch: tuple[str, ...] | None = None
-    """The agent's ``fetch`` setting, which must allow the address. None if the user typed the address."""
+    registries: tuple[str, ...] | None = None
+    """The ``registries`` setting, which must allow the address. None if the user typed the address."""
 
 
 class ImageQueries(Document):

@@ -56,7 +56,7 @@ def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
 
 
 def _describe(query: ImageQuery, reference: ImageReference, name: str, seconds: float) -> ImageDescription:
-    allowlist = None if query.fetch is None else Allowlist(prefixes=query.fetch)
+    allowlist = None if query.registries is None else Allowlist(prefixes=query.registries)
     repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
     image = inspect_image(repository, reference.tag_or_digest)
     artifacts = requested_image(reference, image, name).subjects

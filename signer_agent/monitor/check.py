@@ -176,5 +176,7 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
 
 def open_monitor(context: AgentContext, token_files: Mapping[str, Path]) -> Monitor:
     """Create the monitor for an agent, with its settings and any additional token files."""
-    fetcher = Fetcher(context.fetch_prefixes, {**read_monitor_settings(context).token_files, **token_files})
+    fetcher = Fetcher(
+        context.allowed_registries, {**read_monitor_settings(context).token_files, **token_files}
+    )
     return Monitor(fetcher, Ledger(context.directory / "monitor.sqlite"))

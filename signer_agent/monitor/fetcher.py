@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends the monitor's HTTP requests to untrusted registries.
 
-Every request has limits on its size and time, and is subject to the same defense against server-side request
-forgery (SSRF) as an approver's downloads. A token is sent only to its own host, and never after a redirect.
+Every request has limits on its size and time, and its address is checked to prevent server-side request
+forgery (SSRF). A token is sent only to its own host, and never after a redirect.
 """
 
 import threading
@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urljoin
 
-from quorumseal.artifacts.downloads import check_address
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.system.address_checks import check_address
 from quorumseal.system.files import read_bytes
 from quorumseal.system.http_client import MAX_REDIRECTS, REDIRECTS, HttpClient, HttpResponse, parse_http_url
 from signer_agent.monitor.items import CannotTellError

@@ -54,7 +54,6 @@ def request_as_job(
         version=version,
         artifacts=artifacts,
         evidence=digests,
-        download=options.download,
         ticket=options.ticket,
     )
     if not print_audience:
@@ -62,8 +61,6 @@ def request_as_job(
         message = RequestReleaseForJobRequest(
             artifacts=listed, evidence=evidence, ticket=options.ticket or ""
         )
-        if options.download is not None:
-            message.download_url = options.download
         _send(parts["hosts"], bytes.fromhex(parts["fingerprint"] or ""), params, message, uploads)
     screen = Screen(sys.stdout)
     if options.json:

@@ -161,7 +161,7 @@ def _join(
     context.screen.say(Severity.FACT, result)
     chosen = [ceremony for ceremony in group if not options.yes or ceremony.request == emergency]
     choices = replace(ApprovalOptions.of(options), reason=options.reason if options.yes else None)
-    sources = ArtifactSources(paths=tuple(options.files), may_ask=not options.yes)
+    sources = ArtifactSources(paths=tuple(options.files))
     return approve(context, chosen, sources, choices)
 
 
@@ -191,7 +191,7 @@ def _escalate(
         except QuorumsealError as error:
             regular_draft, obstacle = None, explain(error).reason
     elif files is None:
-        regular_review = review_ceremony(agent, regular, ArtifactSources(may_ask=not options.yes))
+        regular_review = review_ceremony(agent, regular, ArtifactSources())
         files = regular_review.files
     else:
         regular_review = review_request(agent, regular.request, files, read_evidence(agent, regular))
@@ -293,8 +293,7 @@ def _take_over(context: CommandContext, params: RequestParams, regular: Ceremony
     params = replace(params, artifacts=regular.request.artifacts, escalates=regular.request.digest)
     if check_job_token(context.agent, regular.request, read_evidence(context.agent, regular)).error:
         return params  # The coordinator may have written these notes, so the user must not sign them.
-    notes = require_readable(regular.notes)
-    return replace(params, download=params.download or notes.download, ticket=params.ticket or notes.ticket)
+    return replace(params, ticket=params.ticket or require_readable(regular.notes).ticket)
 
 
 def _link(draft: RequestDraft, regular: Request | None) -> RequestDraft:

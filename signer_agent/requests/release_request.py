@@ -6,8 +6,7 @@ with the same files. If the files differ, it replaces the signer's own request, 
 """
 
 import os
-import re
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
@@ -24,7 +23,7 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import can_escalate, escalates
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
-from quorumseal.statements.notes import find_ticket, require_readable
+from quorumseal.statements.notes import find_ticket
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext
@@ -61,7 +60,6 @@ class ReleaseRequestOptions(NewRequestOptions):
     files: list[str]
     image: list[str]
     evidence: list[str]
-    download: str | None
     no_upload: bool
     waive: list[str]
 
@@ -77,7 +75,6 @@ def add_release_options(parser: ArgumentParser) -> None:
     add("files", nargs="*", metavar="FILE", help="a release file, or a directory of release files")
     add_list("--image", metavar="IMAGE", help="include a container image that you have already pushed")
     add_list("--evidence", metavar="FILE", help="attach a file as evidence, such as a test report")
-    add("--download", type=_read_url, metavar="URL", help="a base URL where approvers can download the files")
     add("--no-upload", action="store_true", help="do not upload the files to the coordinator")
     add_list("--waive", type=read_name, metavar="CHECK", help="request approval without this required check")
 
@@ -93,7 +90,7 @@ def request_release(
     release = options.release or parse_release("")
     agent, groups = context.agent, visible_groups(context, release, options)
     regular = [group[0] for group in groups if group[0].request.action is Action.RELEASE]
-    has_details = options.evidence or options.download or options.ticket or options.deadline
+    has_details = options.evidence or options.ticket or options.deadline
     if not (options.has_files or has_details or options.waive or lift or person):
         if regular:
             return _join(context, regular[0], options)
@@ -181,9 +178,8 @@ def gather_release(
         return replace(build_params(context, options, action, artifacts), uploads=uploads), files
     reused = choose_reused_request(context.agent, release, yes=options.yes)
     params = build_params(context, options, action, reused.request.artifacts)
-    download = params.download or require_readable(reused.notes).download
-    files = gather_files(reused.request, None, ArtifactSources(), context.agent)
-    return replace(params, download=download, origin=describe_origin(reused)), files
+    files = gather_files(reused.request, ArtifactSources(), context.agent)
+    return replace(params, origin=describe_origin(reused)), files
 
 
 def build_params(
@@ -199,7 +195,6 @@ def build_params(
         reason=options.reason,
         ticket=options.ticket or _find_approved_ticket(context, release),
         evidence=gather_evidence(options.evidence),
-        download=options.download,
         waivers=frozenset(options.waive),
     )
 
@@ -255,10 +250,3 @@ def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
         for (name, found), file in zip(named.items(), hashes, strict=True)
     )
     return LocalArtifacts(hashed=tuple(hashed))
-
-
-def _read_url(text: str) -> str:
-    """Validate a download URL. Requests are public, so the URL must not contain a password or a token."""
-    if not re.fullmatch(r"https?://[!-~]{1,2000}", text) or re.search(r"[?#]|://[^/]*@", text):
-        raise ArgumentTypeError("expected https://HOST/DIRECTORY, without credentials, a query, or spaces")
-    return text

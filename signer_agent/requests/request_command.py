@@ -35,7 +35,7 @@ To do that for all of your interrupted requests and all invalid releases:
 _EVERY_MODE: Final = {"json", "typed", "home", "yes", "no_approve", "no_upload"}
 """The options that every mode accepts. They are harmless if a mode never prompts, approves, or uploads."""
 _REAPPROVAL: Final = {"reapprove", "deadline", "reason", "role", "source", "out"}
-_JOB: Final = {"as_job", "print_audience", "release", "files", "image", "evidence", "download", "ticket"}
+_JOB: Final = {"as_job", "print_audience", "release", "files", "image", "evidence", "ticket"}
 
 
 class Options(ReleaseRequestOptions):
@@ -57,7 +57,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine signer, act for NAME")
     add("--reapprove", action="store_true", help="repeat all interrupted requests and invalidated releases")
     about = "in CI, send the request to ADDRESS with the job's OIDC token. A job can add only --evidence, "
-    about += "--ticket, --download, or --no-upload, so it always gets the policy's deadline"
+    about += "--ticket, or --no-upload, so it always gets the policy's deadline"
     add("--as-job", metavar="ADDRESS", help=about)
     about = "with --as-job, only print the audience that the job's token needs"
     add("--print-audience", action="store_true", help=about)
@@ -91,8 +91,7 @@ def _request_reapproval(options: Options) -> int:
 def _request_as_job(options: Options) -> int:
     has_more = _has_other_options(options, _JOB)
     if has_more or not (options.release and options.has_files):
-        reason = "A CI job needs a release and files, and can add only --evidence, --ticket, --download, "
-        reason += "or --no-upload"
+        reason = "A CI job needs a release and files, and can add only --evidence, --ticket, or --no-upload"
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
     from signer_agent.requests.as_job import request_as_job  # Only a CI job needs the OIDC code.
 

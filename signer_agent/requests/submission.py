@@ -26,7 +26,7 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.record_screen import draw_own_findings
 from quorumseal.terminal.times import duration_text, time_text
-from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext, add_deadline_option
 from signer_agent.releases.last_reviewed import note_files
@@ -268,8 +268,6 @@ def _facts(request: Request) -> Iterator[tuple[str, str]]:
             yield label, listed if request.action.releases else f"{listed} (in this and any other version)"
     if evidence := [shell_quote(item.name) for item in notes.evidence]:
         yield "Evidence", names_text(evidence, limit=_MAX_SHOWN_FILES)
-    if notes.download is not None:
-        yield "Download", visible(notes.download, limit=len(notes.download))
     if notes.ticket is not None:
         yield "Ticket", notes.ticket
     if request.on_behalf_of is not None:

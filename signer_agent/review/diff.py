@@ -8,8 +8,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.terminal.layout import detect_output_style
 from signer_agent.inspection.diff_display import DiffFormat, DiffParams, render_diff_in_worker, show_diff
 from signer_agent.releases.command_context import CommandContext
-from signer_agent.review.inspection import COPY_FAILED, build_inspection_input
-from signer_agent.review.local_artifacts import private_directory
+from signer_agent.review.inspection import COPY_FAILED, build_inspection_input, private_directory
 from signer_agent.review.review import Review
 
 

@@ -39,14 +39,8 @@ from signer_agent.review.approval import (
     roles_in_quorum,
 )
 from signer_agent.review.evidence import read_evidence
-from signer_agent.review.local_artifacts import ArtifactSources
-from signer_agent.review.review import (
-    Review,
-    check_job_token,
-    gather_requested_files,
-    review_ceremony,
-    review_request,
-)
+from signer_agent.review.local_artifacts import ArtifactSources, gather_files
+from signer_agent.review.review import Review, check_job_token, review_ceremony, review_request
 
 _NEEDS_GO_AHEAD: Final = {
     DeliveryReason.MANUAL: "the target is manual",
@@ -63,7 +57,7 @@ def review_with_partner(
     evidence = read_evidence(agent, ceremony)
     if partner is None or check_job_token(agent, request, evidence).error:
         return review_ceremony(agent, ceremony, sources), None
-    files = gather_requested_files(agent, ceremony, sources)
+    files = gather_files(request, sources, agent)
     regular = review_request(agent, partner.request, files, read_evidence(agent, partner))
     return review_request(agent, request, files, evidence, regular=regular), regular
 

@@ -9,11 +9,13 @@ from typing import Final
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.statements.image_file_split import RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
+from signer_agent.agent import Agent
 from signer_agent.inspection.image_lookup import ImageDescription, ImageQuery, describe
+from signer_agent.releases.release_history import find_baseline
 
 _OTHER_IMAGE: Final = "does not match the image in the request"
 
@@ -49,13 +51,14 @@ def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     )
 
 
-def describe_requested_images(
-    artifacts: Sequence[Subject], released: Sequence[Subject], fetch: tuple[str, ...]
-) -> tuple[ResolvedImage, ...]:
-    """Describe the images of a request, contacting only the registries that ``fetch`` allows."""
-    images, before = images_in(artifacts), {image.name: image.digest for image in images_in(released)}
+def describe_requested_images(agent: Agent, request: Request) -> tuple[ResolvedImage, ...]:
+    """Describe how a request's images differ from the baseline's, contacting only allowed registries."""
+    if not (images := images_in(request.artifacts)):
+        return ()
+    baseline, allowed = find_baseline(agent, request), agent.settings.registries
+    before = {image.name: image.digest for image in images_in(baseline.request.artifacts if baseline else ())}
     wanted = [
-        ImageQuery(address=image.address, name=image.name, before=before.get(image.name), fetch=fetch)
+        ImageQuery(address=image.address, name=image.name, before=before.get(image.name), registries=allowed)
         for image in images
     ]
     pairs = zip(images, describe(wanted), strict=True)

@@ -2,25 +2,19 @@
 """Finds or downloads the signer's copies of a release's files, and checks their hashes."""
 
 import os
-from argparse import ArgumentParser
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from tempfile import TemporaryDirectory
 from typing import Final
-from urllib.parse import urlsplit
 
 from quorumseal.artifacts.local_copies import HashedFile, check_not_manifest, find_artifacts
-from quorumseal.cli.prompts import can_ask, is_confirmed
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen, replace
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.record.severity import Severity
-from quorumseal.system.files import on_os_error
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentSettings
 from signer_agent.review.images import (
@@ -36,11 +30,9 @@ OTHER_BYTES: Final = "other-bytes"
 
 
 class ArtifactSources(Frozen):
-    """Where to look for a release's files, and whether to download missing files or offer to do so."""
+    """Where to look for a release's files."""
 
     paths: tuple[str, ...] = ()
-    download: bool = False
-    may_ask: bool = True
     is_exclusive: bool = False
     """Whether every artifact must come from ``paths``, because a script has named what it approves."""
 
@@ -54,95 +46,28 @@ class LocalArtifacts(Frozen):
     images: tuple[ResolvedImage, ...] = ()
 
 
-class FileOptions:
-    """The options that ``add_file_options`` adds."""
-
-    files: list[str]
-    download: bool
-
-
-def add_file_options(parser: ArgumentParser) -> None:
-    """Add the arguments that tell a review where to find the release's files."""
-    add = parser.add_argument
-    add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
-    add("--download", action="store_true", help="download missing files from the requester's URL")
-
-
-@contextmanager
-def private_directory() -> Iterator[str]:
-    """Yield a temporary directory for downloads and copies, which only the current user can modify."""
-    with on_os_error("Cannot create a temporary directory", "Free up disk space, or change TMPDIR."):
-        directory = TemporaryDirectory(prefix="quorumseal-", ignore_cleanup_errors=True)
-    with directory as path:
-        yield path
-
-
 def default_directories(settings: AgentSettings) -> list[str]:
     """Return the directories to search by default: the ``artifacts`` setting, then the current directory."""
     return [""] if settings.artifacts is None else [str(settings.artifacts), ""]
 
 
-def gather_files(
-    request: Request,
-    address: str | None,
-    sources: ArtifactSources,
-    agent: Agent,
-    released: Sequence[Subject] = (),
-) -> LocalArtifacts:
-    """Hash or download a request's files, and look up its images in their registries.
+def gather_files(request: Request, sources: ArtifactSources, agent: Agent) -> LocalArtifacts:
+    """Hash the signer's copies of a request's files, download the others, and look up its images.
 
-    Args:
-        request: The request under review.
-        address: The URL that the requester provided for downloading the files, if any.
-        sources: The paths that the signer specified, and whether downloading is allowed.
-        agent: The signer's agent. Files from the requester's URL are deleted when it is closed.
-        released: The previous release's artifacts, which the images are compared with.
+    A local copy with the wrong hash is never replaced by a download, which would hide the difference. If a CI
+    job made the request, the caller must check the job's token first.
     """
-    if sources.is_exclusive:
-        hashed = find_artifacts(request, sources.paths, (), progress_meter("Hashing"))
-        if others := _missing(request, hashed):
-            name = quote_untrusted_name(others[0].uri or others[0].name)
-            reason = f"Nothing was signed, because the request also has {name}, which you did not specify"
-            next_step = "Specify all files. If the release has images, review it, and then specify no files."
-            raise UserFacingError("artifact.other", reason, next_step)
-        return LocalArtifacts(hashed=tuple(hashed))
-    files = _gather_plain_files(request, address, sources, agent)
-    if not any(subject.uri for subject in request.artifacts):
-        return files
-
-    return replace(files, images=describe_requested_images(request.artifacts, released, agent.settings.fetch))
-
-
-def _gather_plain_files(
-    request: Request, address: str | None, sources: ArtifactSources, agent: Agent
-) -> LocalArtifacts:
-    """Use the signer's own copies, then stored files, and then the requester's URL if the signer allows it.
-
-    A local copy with the wrong hash is never replaced by a download, which would hide the difference.
-    """
-    settings = agent.settings
-    hashed = find_artifacts(request, sources.paths, default_directories(settings), progress_meter("Hashing"))
-    missing = [subject for subject in _missing(request, hashed) if subject.uri is None]
-    stored, failure = download_stored(agent, missing, "Downloading file")
-    hashed, missing = hashed + stored, missing[len(stored) :]
-    if address is None or not missing:
-        return LocalArtifacts(hashed=tuple(hashed), not_downloaded=failure)
-
-    from quorumseal.artifacts.downloads import download_artifacts, is_allowed
-    from quorumseal.system.http_client import HttpRequestError
-
-    if not (sources.download or is_allowed(address, settings.fetch) or _confirm_download(address, sources)):
-        return LocalArtifacts(
-            hashed=tuple(hashed), not_downloaded=f"Available with --download from {address}"
-        )
-    directory = agent.cleanup.enter_context(private_directory())
-    try:
-        hashed += download_artifacts(
-            address, missing, directory, settings.fetch, progress_meter("Downloading")
-        )
-    except HttpRequestError as error:
-        return LocalArtifacts(hashed=tuple(hashed), not_downloaded=f"The download failed: {error}")
-    return LocalArtifacts(hashed=tuple(hashed))
+    directories = () if sources.is_exclusive else default_directories(agent.settings)
+    hashed = find_artifacts(request, sources.paths, directories, progress_meter("Hashing"))
+    missing = _missing(request, hashed)
+    if missing and sources.is_exclusive:
+        name = quote_untrusted_name(missing[0].uri or missing[0].name)
+        reason = f"Nothing was signed, because the request also has {name}, which you did not specify"
+        next_step = "Specify all files. If the release has images, review it, and then specify no files."
+        raise UserFacingError("artifact.other", reason, next_step)
+    stored, failure = download_stored(agent, [file for file in missing if not file.uri], "Downloading file")
+    images = describe_requested_images(agent, request)
+    return LocalArtifacts(hashed=(*hashed, *stored), not_downloaded=failure, images=images)
 
 
 def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Finding]:
@@ -186,13 +111,3 @@ def _missing(request: Request, hashed: Sequence[HashedFile]) -> list[Subject]:
 
 def _source(file: HashedFile) -> str:
     return file.artifact.name if file.is_downloaded else os.path.normpath(file.path)
-
-
-def _confirm_download(address: str, sources: ArtifactSources) -> bool:
-    if not sources.may_ask or not can_ask():
-        return False
-    try:
-        host = urlsplit(address).hostname or ""
-    except ValueError:
-        return False
-    return is_confirmed(f"download the missing files from {visible(host)}", otherwise="skip")

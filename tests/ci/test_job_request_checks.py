@@ -4,6 +4,7 @@
 import sys
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
+from hashlib import sha256
 from io import StringIO
 from pathlib import Path
 from typing import Any
@@ -26,7 +27,6 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rule, signer, subject
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, SETTINGS
 from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
-from tests.harness.web import page, serving
 from tests.signer_agent.inspection.sample_reports import DIGEST as ATTESTED_DIGEST
 from tests.signer_agent.inspection.sample_reports import GITHUB as ATTESTATION
 from tests.signer_agent.inspection.sample_reports import SOURCE as ATTESTED_SOURCE
@@ -185,7 +185,6 @@ def test_a_request_with_the_token_of_another_organization_cannot_be_approved(
         ({"notes": {"ticket": "CHG-1"}}, "issued for other files"),
         ({"files": {"a.xml": None}}, "issued for other files"),
         ({"files": {"b.xml": REPORT}}, "issued for other files"),
-        ({"notes": {"download": "https://evil.example/"}}, "issued for other files"),
         ({"on_behalf_of": "dan"}, "The token belongs to bob, but the request names dan"),
         ({"files": {TOKEN_FILE: None}}, "token is missing"),
         ({"files": {TOKEN_FILE: b"trust me"}}, "not a valid job token"),
@@ -237,22 +236,14 @@ def test_a_backdated_request_with_an_expired_token_cannot_be_approved(
 def test_files_are_downloaded_only_after_the_token_is_verified(
     people: CliOrg, issuer: FakeOidcIssuer, is_token_valid: bool, has_ended: bool
 ) -> None:
-    downloads = list[str]()
-
-    def serve_artifact(head: str) -> list[bytes]:
-        downloads.append(head)
-        return page(GOOD)
-
     (people.directory / ARTIFACT).unlink()
-    with serving(serve_artifact) as server:
-        address, home = f"http://{server}/", people.agent_factory.home("alice")
-        home.write_settings(replace(home.read_settings(), fetch=(address,)))
-        token = mint_token(people, issuer, replace(ASK, download=address) if is_token_valid else ASK)
-        request = log_job_request(people, issuer, {TOKEN_FILE: token}, notes={"download": address})
-        if has_ended:
-            people.org.reject(people.org.reject(request, "carol"), "dan")
-        shown = people.run("alice", "review widget@1.0").text
-    assert bool(downloads) == is_token_valid
+    people.link.artifacts[sha256(GOOD).digest()] = GOOD
+    token = mint_token(people, issuer, ASK if is_token_valid else replace(ASK, ticket="CHG-1"))
+    request = log_job_request(people, issuer, {TOKEN_FILE: token})
+    if has_ended:
+        people.org.reject(people.org.reject(request, "carol"), "dan")
+    shown = people.run("alice", "review widget@1.0").text
+    assert ("download" in people.link.calls) == is_token_valid
     assert ("were not downloaded or examined" in shown) != is_token_valid
 
 

@@ -133,7 +133,6 @@ def test_a_replayed_token_does_not_reopen_a_rejected_request(endpoint: JobEndpoi
     [
         ({}, {"artifacts": [canonical_json(subject(content=b"other").to_json())]}, "aud"),
         ({}, {"evidence": {"junit.xml": b"forged"}}, "aud"),
-        ({}, {"download_url": "https://elsewhere.example"}, "aud"),
         ({}, {"ticket": "CHG-1"}, "aud"),
         ({}, {"release": "widget@1.1"}, "ref"),
         ({}, {"release": "gadget@1.0"}, "product"),

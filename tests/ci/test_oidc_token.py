@@ -116,7 +116,7 @@ def test_a_validly_signed_token_of_another_job_is_refused(
         replace(ASK, artifacts=(FILES[0], replace(FILES[1], uri="oci://evil.example/b"))),
         replace(ASK, evidence={**ASK.evidence, "junit.xml": "c" * 64}),
         replace(ASK, evidence={}),
-        replace(ASK, download="https://evil.example/"),
+        replace(ASK, ticket="CHG-1"),
     ],
 )
 def test_a_token_is_refused_for_any_other_product_version_or_files(other: JobRequestParams) -> None:

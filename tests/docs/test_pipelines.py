@@ -161,7 +161,7 @@ def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(te
         (invitation,) = re.findall(r"\S+@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))
         guide.run("monitor", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
         settings = team.computer("monitor") / ".quorumseal/agent.toml"
-        settings.write_text(f'fetch = ["{index.url}/"]\n{settings.read_text()}\n[monitor]\n')
+        settings.write_text(f'registries = ["{index.url}/"]\n{settings.read_text()}\n[monitor]\n')
         guide.run("monitor", "quorumseal monitor --accept")
         team.copy_to("alice", team.computer("monitor") / "shipped.txt")
         team.run("alice", "policy edit --shipped shipped.txt --yes")

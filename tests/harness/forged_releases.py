@@ -172,7 +172,7 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
     line = f"request widget@{version} {file} --image {offer.image} {accept_warnings} --yes"
     team.run("alice", line)
     for name in ("bob", "carol"):
-        team.run(name, f"approve widget@{version} {file} --download {accept_warnings} --yes")
+        team.run(name, f"approve widget@{version} {accept_warnings} --yes")
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
     wait_until("all files are published", lambda: team.run("alice", fetch).json["signing_delay"] is None)
     shutil.copy(team.computer("consumer") / "trust.json", offer.directory)

@@ -23,7 +23,7 @@ MANIFEST_REQUEST = "GET /v2/widget/manifests/1.0"
 
 def _allow(people: CliOrg, name: str, *prefixes: str) -> None:
     home = people.agent_factory.home(name)
-    home.write_settings(replace(home.read_settings(), fetch=prefixes))
+    home.write_settings(replace(home.read_settings(), registries=prefixes))
 
 
 def _request(people: CliOrg, registry: FakeRegistry) -> None:
@@ -39,7 +39,7 @@ def test_a_review_contacts_no_registry_that_the_approver_has_not_allowed(
 ) -> None:
     _request(people, registry)
     _allow(people, "alice", prefix.format(registry.host))
-    shown = people.run("alice", "review widget@1.0 --download").text
+    shown = people.run("alice", "review widget@1.0").text
     assert registry.heard == []
     assert "An image was not checked" in shown
     assert f'"oci://{registry.host}/widget"' in shown

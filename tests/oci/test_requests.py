@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 def allow_registry(people: CliOrg, registry: FakeRegistry) -> None:
     for name in ("alice", "carol"):
         home = people.agent_factory.home(name)
-        home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}",)))
+        home.write_settings(replace(home.read_settings(), registries=(f"oci://{registry.host}",)))
 
 
 def test_an_image_can_be_requested_approved_and_verified_with_the_suggested_command(
@@ -100,7 +100,7 @@ def test_requesting_an_unknown_malformed_or_duplicate_image_is_refused(
 
 
 def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: FakeRegistry) -> None:
-    (described,) = describe([ImageQuery(address=f"{registry.host}/widget:1.0", fetch=())])
+    (described,) = describe([ImageQuery(address=f"{registry.host}/widget:1.0", registries=())])
     assert described.failure is not None
     assert (described.failure.code, registry.heard) == ("image.not_allowed", [])
 

@@ -69,12 +69,12 @@ def test_an_approval_survives_several_policy_changes_and_an_extension() -> None:
         lambda _: {"artifacts": (subject(content=b"other"),)},
         lambda old: {"expires": old.expires + DAY},
         lambda old: {"notes": RequestNotes(deadline=old.signed_at + 4 * DAY).to_json()},
-        lambda old: {"notes": old.notes | {"download": "https://other.example"}},
+        lambda old: {"notes": old.notes | {"ticket": "CHG-2"}},
         lambda old: {"notes": old.notes | {"reason": digest_of(b"other")}},
         lambda _: {"by": "dan/spare"},
         lambda _: {"by": "rita", "signer": "rita"},
     ],
-    ids=["files", "expiry", "deadline", "download", "reason", "requester's key", "requester"],
+    ids=["files", "expiry", "deadline", "ticket", "reason", "requester's key", "requester"],
 )
 def test_a_request_that_differs_gets_no_renewal(change: Callable[[Request], dict[str, Any]]) -> None:
     org = InMemoryOrg()

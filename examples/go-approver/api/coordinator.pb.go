@@ -222,10 +222,8 @@ type RequestReleaseForJobRequest struct {
 	Artifacts [][]byte `protobuf:"bytes,1,rep,name=artifacts,proto3" json:"artifacts,omitempty"`
 	// The contents of the evidence files, such as test reports, by file name.
 	Evidence map[string][]byte `protobuf:"bytes,2,rep,name=evidence,proto3" json:"evidence,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The URL of the directory from which approvers can download the artifacts. It may be empty.
-	DownloadUrl string `protobuf:"bytes,3,opt,name=download_url,json=downloadUrl,proto3" json:"download_url,omitempty"`
 	// The ID or URL of a change ticket: up to 200 ASCII characters, without spaces. It may be empty.
-	Ticket        string `protobuf:"bytes,4,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Ticket        string `protobuf:"bytes,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,13 +270,6 @@ func (x *RequestReleaseForJobRequest) GetEvidence() map[string][]byte {
 		return x.Evidence
 	}
 	return nil
-}
-
-func (x *RequestReleaseForJobRequest) GetDownloadUrl() string {
-	if x != nil {
-		return x.DownloadUrl
-	}
-	return ""
 }
 
 func (x *RequestReleaseForJobRequest) GetTicket() string {
@@ -3632,12 +3623,11 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x10statement_digest\x18\x01 \x01(\tR\x0fstatementDigest\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12%\n" +
 	"\x0erequest_digest\x18\x03 \x01(\tR\rrequestDigest\x12#\n" +
-	"\rrequest_state\x18\x04 \x01(\tR\frequestState\"\x8d\x02\n" +
+	"\rrequest_state\x18\x04 \x01(\tR\frequestState\"\xea\x01\n" +
 	"\x1bRequestReleaseForJobRequest\x12\x1c\n" +
 	"\tartifacts\x18\x01 \x03(\fR\tartifacts\x12X\n" +
-	"\bevidence\x18\x02 \x03(\v2<.quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntryR\bevidence\x12!\n" +
-	"\fdownload_url\x18\x03 \x01(\tR\vdownloadUrl\x12\x16\n" +
-	"\x06ticket\x18\x04 \x01(\tR\x06ticket\x1a;\n" +
+	"\bevidence\x18\x02 \x03(\v2<.quorumseal_api.v1.RequestReleaseForJobRequest.EvidenceEntryR\bevidence\x12\x16\n" +
+	"\x06ticket\x18\x03 \x01(\tR\x06ticket\x1a;\n" +
 	"\rEvidenceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"h\n" +

@@ -23,7 +23,7 @@ const REQUEST = {
 }
 /** The notes that this version understands. If a request has other notes, the user can reject it but not approve it. */
 const REQUEST_NOTES = optional({
-  deadline: INSTANT, escalates: optional(DIGEST), reason: optional(DIGEST), download: optional(/^[!-~]{1,2048}$/),
+  deadline: INSTANT, escalates: optional(DIGEST), reason: optional(DIGEST),
   evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity), ticket: optional(/^[!-~]{1,200}$/),
   vetoes: optional(listOf(DIGEST, Infinity)),
 })

@@ -180,10 +180,7 @@ class RequestReleaseForJobRequest(_message.Message):
 
     ARTIFACTS_FIELD_NUMBER: _builtins.int
     EVIDENCE_FIELD_NUMBER: _builtins.int
-    DOWNLOAD_URL_FIELD_NUMBER: _builtins.int
     TICKET_FIELD_NUMBER: _builtins.int
-    download_url: _builtins.str
-    """The URL of the directory from which approvers can download the artifacts. It may be empty."""
     ticket: _builtins.str
     """The ID or URL of a change ticket: up to 200 ASCII characters, without spaces. It may be empty."""
     @_builtins.property
@@ -199,12 +196,11 @@ class RequestReleaseForJobRequest(_message.Message):
         *,
         artifacts: _abc.Iterable[_builtins.bytes] | None = ...,
         evidence: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
-        download_url: _builtins.str = ...,
         ticket: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["artifacts", b"artifacts", "download_url", b"download_url", "evidence", b"evidence", "ticket", b"ticket"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["artifacts", b"artifacts", "evidence", b"evidence", "ticket", b"ticket"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

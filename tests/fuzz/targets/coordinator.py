@@ -269,7 +269,7 @@ def calls() -> Iterator[bytes]:
         (
             "RequestReleaseForJob",
             canonical_json(subject().to_json())
-            + b'\n{"artifacts":["<b0>"],"evidence":{"a":"YQ=="},"download_url":"https://acme.example/"}',
+            + b'\n{"artifacts":["<b0>"],"evidence":{"a":"YQ=="},"ticket":"CHG-1"}',
         ),
         ("SubmitStatement", approval("carol", _OPEN, _NOW, ROLES).payload + b'\n{"statement":<e0 carol>}'),
         ("SubmitStatement", write_payload(block) + b'\n{"statement":<e0 rita>}'),

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fuzzes the handling of untrusted locations: files in a download directory, and URLs in a request."""
+"""Fuzzes the handling of untrusted locations: files in a download directory, and a registry's URLs."""
 
 import os
 import socket
+import time
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, suppress
@@ -13,7 +14,6 @@ from typing import Final
 from unittest.mock import patch
 from urllib.parse import unquote
 
-from quorumseal.artifacts.downloads import download_artifacts
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import read_payload, write_payload
@@ -22,8 +22,9 @@ from quorumseal.kernel.verifier import VerificationInput
 from quorumseal.oci.reference import read_reference
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.http_client import HttpClient, HttpRequestError
-from quorumseal.terminal.screen import no_progress
 from quorumseal.verification.bundle_discovery import SUFFIX, check_bundle_name, find_bundles
+from signer_agent.monitor.fetcher import Fetcher
+from signer_agent.monitor.items import CannotTellError
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.fuzz.targets.http_exchanges import NEXT, listening, ok
 from tests.harness.documents import ARTIFACT, START, request, subject
@@ -61,10 +62,10 @@ def _download(data: bytes) -> None:
             return connect(client, host, port)
 
         try:
-            with patch.object(HttpClient, "open_socket", open_socket):
-                download_artifacts(
-                    address.decode(errors="replace"), [subject()], directory, [_OWN], no_progress
-                )
+            # The monitor reports a ``ValueError``, which an invalid URL causes, as an unreadable registry.
+            with patch.object(HttpClient, "open_socket", open_socket), suppress(ValueError):
+                url, deadline = address.decode(errors="replace"), time.monotonic() + 60
+                Fetcher([_OWN], {}).get(url, {}, deadline=deadline, max_bytes=1 << 20)
         finally:
             for to in (recorded_request.address for recorded_request in calls):
                 path = normpath(unquote(unquote(to.target.partition("?")[0])).replace("\\", "/"))
@@ -89,4 +90,6 @@ def places() -> Iterator[bytes]:
     yield from (b"2widget", b"2[::1]:5000/a/b-c:1.0@" + digest_of(b"").encode())
 
 
-TARGETS: Final = {"places": Target(refusing(read_place, HttpRequestError, QuorumsealError), places)}
+TARGETS: Final = {
+    "places": Target(refusing(read_place, HttpRequestError, CannotTellError, QuorumsealError), places)
+}

@@ -36,7 +36,7 @@ def test_settings_are_read_back_correctly_after_the_agent_home_is_moved(tmp_path
         key="ssh-agent:SHA256:abc",
         next_key='/keys/"ä\\\N{KEY}',
         agent_key=home.directory / "agent.key",
-        fetch=("https://acme.example/",),
+        registries=("oci://acme.example",),
         approve_matching=True,
     )
     home.write_settings(settings)

@@ -6,12 +6,9 @@ from hashlib import sha256
 
 import pytest
 
-from quorumseal.frozen import replace
-from quorumseal.statements.notes import RequestNotes
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import DAY, names, need, rule, subject
+from tests.harness.documents import names, need, rule, subject
 from tests.harness.in_memory_org import REQUESTER_ROLES
-from tests.harness.web import page, serving
 from tests.signer_agent.inspection.releases import junit, package
 
 pytestmark = [pytest.mark.inspected, pytest.mark.slow]
@@ -71,17 +68,6 @@ def test_a_break_glass_release_is_not_used_as_a_baseline(people: CliOrg) -> None
     people.org.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
     assert warnings_of(people) == {"install-script", "controlling-file"}
-
-
-def test_the_previous_release_is_downloaded_only_from_urls_that_the_signer_allows(people: CliOrg) -> None:
-    with serving(lambda _: page(OLD)) as host:
-        notes = RequestNotes(deadline=people.org.now + DAY, download=f"http://{host}/1.0")
-        people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
-        ask_for_next(people)
-        assert "baseline-missing" in warnings_of(people)
-        home = people.agent_factory.home("bob")
-        home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/",)))
-        assert warnings_of(people) == set()
 
 
 @pytest.mark.policy(
@@ -151,17 +137,6 @@ def test_a_withheld_previous_release_stops_an_unattended_approval(people: CliOrg
     assert "--accept-warnings baseline-missing" in people.refused("alice", "approve widget@1.1 --yes").text
     people.link.artifacts[sha256(old).digest()] = old
     people.run("alice", "approve widget@1.1 --yes")
-
-
-def test_fetching_a_stored_artifact_does_not_permit_contacting_the_previous_releases_url(
-    people: CliOrg, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("quorumseal.artifacts.downloads.download_artifacts", pytest.fail)
-    notes = RequestNotes(deadline=people.org.now + DAY, download="https://files.acme.example").to_json()
-    people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes)
-    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),), notes=notes)
-    people.link.artifacts[sha256(NEW).digest()] = NEW
-    assert "baseline-missing" in warnings_of(people)
 
 
 def test_a_local_file_with_the_wrong_hash_is_not_shown_in_the_diff(people: CliOrg) -> None:

@@ -212,7 +212,7 @@ class MonitorHarness:
         self, directory: Path, patch: pytest.MonkeyPatch, capture: pytest.CaptureFixture[str]
     ) -> None:
         self.directory, self.settings_file, self._capture = directory, directory / "agent.toml", capture
-        self.fetch_prefixes: list[str] = []
+        self.allowed_registries: list[str] = []
         self.storage: dict[str, bytes] = {}
         self.sync_error: UserFacingError | None = None
         self.on_sync: Callable[[], object] = lambda: None
@@ -253,9 +253,9 @@ class MonitorHarness:
         return registry
 
     def add_registry(self, kind: str) -> Registry:
-        """Start a registry, and list it under ``fetch``."""
+        """Start a registry, and list it under ``registries``."""
         registry = self.new_registry(kind)
-        self.fetch_prefixes += [registry.url, registry.url.replace("http:", "oci:")]
+        self.allowed_registries += [registry.url, registry.url.replace("http:", "oci:")]
         return registry
 
     def approve(self, registry: Registry, version: str, action: str = "release", **changes: Any) -> Request:

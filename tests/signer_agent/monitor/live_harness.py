@@ -117,15 +117,15 @@ def running_git_server(directory: Path) -> Iterator[str]:
 
 
 class Auditor:
-    """An auditor whose ``agent run`` monitors the policy's targets. ``fetch`` lists the local servers."""
+    """An auditor whose ``agent run`` monitors the policy's targets. It may contact ``registries``."""
 
-    def __init__(self, team: ProcessOrg, receiver: Receiver, fetch: Sequence[str]) -> None:
+    def __init__(self, team: ProcessOrg, receiver: Receiver, registries: Sequence[str]) -> None:
         self.team, self.receiver, self.home = team, receiver, team.computer(AUDITOR) / ".quorumseal"
         invitation = team.run(OPERATOR, f"coordinator invite {AUDITOR} --auditor --json").json["invitation"]
         team.join(AUDITOR, invitation, "")
         settings = self.home / "agent.toml"
         settings.write_text(
-            f"fetch = {json.dumps(fetch)}\n{settings.read_text()}{receiver.settings(self.home)}"
+            f"registries = {json.dumps(registries)}\n{settings.read_text()}{receiver.settings(self.home)}"
         )
         self._log = team.computer(AUDITOR) / "agent.log"
 

@@ -94,7 +94,7 @@ def test_an_unreachable_registry_makes_the_check_incomplete(world: MonitorHarnes
         closed.bind(("127.0.0.1", 0))
         broken = Registry(kind)
         broken.url = f"http://127.0.0.1:{closed.getsockname()[1]}"
-        world.fetch_prefixes += [broken.url, broken.url.replace("http:", "oci:")]
+        world.allowed_registries += [broken.url, broken.url.replace("http:", "oci:")]
         assert_fails_alone(world, broken.location, world.add_registry("pypi"))
 
 
@@ -181,7 +181,7 @@ def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
     registry.break_listing(
         Page(status=429, headers={"Retry-After": format_datetime(later) if is_date else "300"})
     )
-    fetcher = Fetcher(world.fetch_prefixes, {})
+    fetcher = Fetcher(world.allowed_registries, {})
     assert "429" in read(registry, fetcher)[1]
     assert read(registry, fetcher) == ([], "the server is limiting the rate of requests")
     assert len(registry.requests) == 1
@@ -189,7 +189,7 @@ def test_a_rate_limiting_host_is_not_contacted_before_its_retry_after_time(
 
 @pytest.mark.parametrize("text", ["0", "soon", "-1", "\xb2", "Mon, 01 Jan 2001 00:00:00 GMT"])
 def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: MonitorHarness, text: str) -> None:
-    registry, fetcher = world.start("npm", "1.0.0"), Fetcher(world.fetch_prefixes, {})
+    registry, fetcher = world.start("npm", "1.0.0"), Fetcher(world.allowed_registries, {})
     registry.break_listing(Page(status=429, headers={"Retry-After": text}))
     assert "429" in read(registry, fetcher)[1]
     registry.overrides.clear()
@@ -198,7 +198,7 @@ def test_a_past_or_invalid_retry_time_does_not_block_the_next_check(world: Monit
 
 @each_kind_but_oci
 def test_an_unchanged_listing_is_not_sent_again(world: MonitorHarness, kind: str) -> None:
-    registry, fetcher = world.start(kind, "1.0.0"), Fetcher(world.fetch_prefixes, {})
+    registry, fetcher = world.start(kind, "1.0.0"), Fetcher(world.allowed_registries, {})
     assert read(registry, fetcher) == read(registry, fetcher)
     registry.publish("1.0.1")
     assert len(read(registry, fetcher)[0]) == 2
@@ -247,7 +247,7 @@ def test_a_private_ip_address_is_refused_unless_the_fetch_setting_allows_it(
     world: MonitorHarness, kind: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
-    world.fetch_prefixes.clear()
+    world.allowed_registries.clear()
     world.run(exit_code=7)
     assert registry.requests == []
     if kind != "oci":

@@ -46,7 +46,7 @@ class Host:
     files: dict[str, str] = field(default_factory=dict)
     """The SHA-256 of each file in the index, by name."""
     status: int = 200
-    fetch_prefixes: tuple[str, ...] = ()
+    allowed_registries: tuple[str, ...] = ()
     errors: dict[str, str] = field(default_factory=dict)
 
     @property
@@ -99,7 +99,7 @@ def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Host]:
     with receiving() as receiver, serving((host := Host(tmp_path, receiver)).index_page) as address:
         for module in (check, watcher):
             monkeypatch.setattr(module, "datetime", SimpleNamespace(now=lambda _zone: host.org.now))
-        host.fetch_prefixes = (f"http://{address}",)
+        host.allowed_registries = (f"http://{address}",)
         location = f"pypi:widget http://{address}/simple"
         target = Target(name="pypi", product="widget", files=("widget-{version}.tar.gz",), location=location)
         host.org.change(notes=replace(SETTINGS, targets=(target,)).to_json())

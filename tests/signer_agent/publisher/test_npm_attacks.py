@@ -77,7 +77,7 @@ def set_up(team: ProcessOrg, registry: NpmRegistry) -> None:
     with (team.computer("publisher") / ".quorumseal/agent.toml").open("a") as commands:
         commands.write(COMMANDS)
     settings = team.computer("carol") / ".quorumseal/agent.toml"
-    settings.write_text(f'fetch = ["{registry.url}/"]\n{settings.read_text()}')
+    settings.write_text(f'registries = ["{registry.url}/"]\n{settings.read_text()}')
 
 
 def release(team: ProcessOrg, version: str) -> tuple[dict[str, Any], bytes]:

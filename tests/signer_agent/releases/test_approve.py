@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.frozen import plain, replace
+from quorumseal.frozen import plain
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.finding_types import Finding, read_findings
 from quorumseal.record.severity import Severity
@@ -15,7 +15,6 @@ from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
-from tests.harness.web import page, serving
 
 pytestmark = pytest.mark.slow
 
@@ -227,24 +226,6 @@ def test_a_failed_inspector_causes_a_critical_finding_and_its_checks_cannot_be_c
     )
     assert people.refused("carol", f"{APPROVE} --yes").code == "review.warnings"
     people.run("carol", f"{APPROVE} --yes {despite}")
-
-
-def test_a_download_needs_consent_and_a_private_url_must_be_allowed_in_the_settings(people: CliOrg) -> None:
-    asked: list[str] = []
-
-    def serve(request: str) -> list[bytes]:
-        asked.append(request.split()[1])
-        return page(GOOD)
-
-    with serving(serve) as host:
-        people.run("rita", f"{START} --no-upload --download http://{host}/dist")
-        (people.directory / ARTIFACT).unlink()
-        assert "Available with --download" in people.refused("alice", f"{APPROVE} --yes").text
-        assert "download failed" in people.refused("alice", APPROVE, "yes").text
-        home = people.agent_factory.home("alice")
-        home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
-        assert "not compared with a local build" in people.run("alice", f"{APPROVE} --yes").text
-    assert asked == [f"/dist/{ARTIFACT}"]
 
 
 def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOrg) -> None:

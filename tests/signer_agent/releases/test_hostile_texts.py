@@ -25,7 +25,6 @@ def test_untrusted_fields_cannot_inject_terminal_controls_or_forged_lines(people
     notes = RequestNotes(
         deadline=people.org.now + DAY,
         reason=text.digest,
-        download="https://[FORGED/$(id)'",
         evidence=(Evidence(name=NAME, attachment=text.digest),),
     )
     asked = people.force(notes=notes.to_json(), artifacts=(subject(NAME),))
@@ -37,7 +36,7 @@ def test_untrusted_fields_cannot_inject_terminal_controls_or_forged_lines(people
         **dict.fromkeys(
             ["list", "show widget@1.0 --explain", "show widget@1.0 --json", "agent run --once"], 0
         ),
-        "review widget@1.0 --download --evidence-to saved": 0,
+        "review widget@1.0 --evidence-to saved": 0,
         "approve widget@1.0 --yes": 3,
         "approve widget@1.0 other --yes": 3,
         "reject widget@1.0 --reason No --yes": 0,

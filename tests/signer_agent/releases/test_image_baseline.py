@@ -20,7 +20,7 @@ def test_an_image_is_not_compared_with_a_revoked_or_emergency_release(
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
     with small_registry() as registry:
         home, org = people.agent_factory.home("alice"), people.org
-        home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}/widget",)))
+        home.write_settings(replace(home.read_settings(), registries=(f"oci://{registry.host}/widget",)))
 
         def image(version: str, **config: object) -> tuple[Subject, ...]:
             small_image(version, platforms=["linux/amd64"], config={"config": config}).place(

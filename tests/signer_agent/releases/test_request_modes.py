@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.cli.main import main
 
-CONTENTS = ["--evidence file", "--download https://acme.example/files", "--ticket T-1"]
+CONTENTS = ["--evidence file", "--ticket T-1"]
 EXCEPTIONS = ["--waive tests", "--lift", "--for bob"]
 SIGNING = ["--deadline 2d", "--reason why", "--role qa"]
 REVIEWING = ["--check tests", "--accept-warnings lift"]

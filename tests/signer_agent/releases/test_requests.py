@@ -65,7 +65,7 @@ def test_running_request_twice_across_an_air_gap_sends_each_statement_once(peopl
 
 
 @pytest.mark.parametrize(
-    "new", ["--reason Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
+    "new", ["--reason Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--ticket T-1"]
 )
 def test_changing_the_details_of_an_open_request_replaces_it_only_at_a_prompt(
     people: CliOrg, new: str
@@ -94,7 +94,6 @@ def test_changing_the_details_of_an_open_request_replaces_it_only_at_a_prompt(
         ("rita", f"request widget {ARTIFACT}", 2, "usage.arguments"),
         ("rita", f"{START} --reason TEXT", 2, "usage.arguments"),
         ("rita", f"{START} --reason 'a\x1b[2Jb'", 2, "usage.arguments"),
-        ("rita", f"{START} --download https://me:secret@acme.example", 2, "usage.arguments"),
         ("rita", f"{START} dist/{ARTIFACT}", 2, "usage.file"),
         ("rita", f"{START} --evidence link", 2, "usage.file"),
         ("rita", f"{START} --evidence large", 2, "usage.file"),

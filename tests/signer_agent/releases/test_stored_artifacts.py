@@ -12,7 +12,6 @@ import pytest
 
 from quorumseal.errors import CoordinatorError
 from quorumseal.kernel.documents import Subject
-from quorumseal.statements.notes import RequestNotes
 from signer_agent.review.stored_artifacts import download_stored
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, subject
@@ -90,9 +89,7 @@ def test_a_download_never_replaces_a_local_build(people: CliOrg) -> None:
 
 
 @pytest.mark.parametrize("has_own_file", [True, False], ids=["an extra file", "only another file"])
-def test_a_script_that_specifies_its_files_downloads_no_others_unless_it_asks_to(
-    people: CliOrg, has_own_file: bool
-) -> None:
+def test_a_script_that_specifies_its_files_downloads_no_others(people: CliOrg, has_own_file: bool) -> None:
     extra, line = subject("widget-linux.tar.gz", b"evil"), "approve widget@1.0 dist"
     people.build(GOOD, f"dist/{ARTIFACT}")
     people.link.artifacts[extra.digest.sha256] = b"evil"
@@ -105,7 +102,6 @@ def test_a_script_that_specifies_its_files_downloads_no_others_unless_it_asks_to
         assert "which you did not specify" in people.refused("alice", f"{line} --yes {option}").text
     (people.directory / extra.name).unlink()
     people.run("alice", line, "yes")
-    people.run("carol", f"{line} --yes --download")
 
 
 def test_a_swapped_file_is_not_reviewed(people: CliOrg) -> None:
@@ -134,15 +130,6 @@ def test_a_hostile_file_name_never_becomes_a_path(people: CliOrg) -> None:
         DIGEST.hex()
     ]
     assert list(people.directory.parent.rglob("authorized_keys")) == []
-
-
-def test_the_download_url_is_offered_only_if_the_file_is_not_stored(people: CliOrg) -> None:
-    (people.directory / ARTIFACT).unlink()
-    notes = RequestNotes(deadline=people.org.now + DAY, download="https://files.acme.example")
-    people.org.submit_request(notes=notes.to_json())
-    assert "Available with --download" in people.run("alice", "review widget@1.0").text
-    people.link.artifacts[DIGEST] = GOOD
-    assert "Available with --download" not in people.run("alice", "review widget@1.0").text
 
 
 def test_a_machine_signer_never_uses_stored_files(people: CliOrg) -> None:

@@ -166,7 +166,7 @@ def test_an_image_whose_tag_has_moved_is_neither_a_seen_file_nor_a_specified_one
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
     with small_registry() as registry:
         home, tag = people.agent_factory.home("alice"), f"{registry.host}/widget:1.0"
-        home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}/widget",)))
+        home.write_settings(replace(home.read_settings(), registries=(f"oci://{registry.host}/widget",)))
         small_image(platforms=["linux/amd64"]).place(registry, "1.0")
         people.org.submit_request(artifacts=(*resolve_images([tag])[0].requested.subjects, subject()))
         assert "which you did not specify" in people.refused("alice", f"{APPROVE} {ARTIFACT} --yes").text

@@ -1,19 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A requester's download URL can neither reach the signer's internal network nor stall the review."""
+"""A registry can neither lead a client into the signer's internal network nor stall a download."""
 
 import socket
 import time
 from collections.abc import Iterable, Iterator
-from itertools import chain, repeat
-from pathlib import Path
+from itertools import chain
 
 import pytest
 
-from quorumseal.artifacts import downloads
-from quorumseal.artifacts.downloads import check_address, download_artifacts
-from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
-from quorumseal.terminal.screen import no_progress
-from tests.harness.documents import GOOD, subject
+from quorumseal.system.address_checks import check_address
+from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
+from signer_agent.monitor.fetcher import Fetcher
 from tests.harness.web import page, serving
 
 OWN = ("https://mirror.acme.example/widget", "http://localhost:8000/", "http://plain.acme.example")
@@ -61,26 +58,23 @@ def test_plain_http_and_internal_addresses_outside_the_allowed_prefixes_are_refu
         check_address(url, address, prefixes=OWN)
 
 
-def test_a_redirect_out_of_the_allowed_directory_is_not_followed(tmp_path: Path) -> None:
+def test_a_redirect_out_of_the_allowed_directory_is_not_followed() -> None:
     asked = []
 
     def answer(request: str) -> Iterable[bytes]:
         asked.append(request.split()[1])
-        return page(GOOD) if "first" in request else page(b"", 302, "Location: /admin")
+        return page(b"", 302, "Location: /admin")
 
-    with serving(answer) as host:
-        address = f"http://{host}/dist"
-        with pytest.raises(HttpRequestError):
-            download_artifacts(
-                address, [subject("first #?"), subject()], str(tmp_path), [address], no_progress
-            )
-    assert asked == ["/dist/first%20%23%3F", "/dist/widget.tar.gz"]
+    with serving(answer) as host, pytest.raises(HttpRequestError):
+        fetcher = Fetcher([f"http://{host}/dist"], {})
+        fetcher.get(f"http://{host}/dist/a", {}, deadline=time.monotonic() + 10, max_bytes=10)
+    assert asked == ["/dist/a"]
 
 
 def test_dns_rebinding_after_the_address_check_does_not_reach_an_internal_host(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def check(_url: str, address: str | None) -> None:
+    def check(address: str) -> None:
         if address == "127.0.0.1":
             raise HttpRequestError("inside")
 
@@ -96,7 +90,7 @@ def test_dns_rebinding_after_the_address_check_does_not_reach_an_internal_host(
         )
         url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
         with pytest.raises(HttpRequestError):
-            list(fetch_chunks(url, FetchLimits(max_bytes=10, seconds=2, check=check)))
+            HttpClient(seconds=2, check_address=check).call("GET", parse_http_url(url), {})
     assert (asked, addresses) == ([], ["127.0.0.1"])
 
 
@@ -106,40 +100,16 @@ def slowly(piece: bytes, count: int) -> Iterator[bytes]:
         yield piece
 
 
-@pytest.mark.parametrize(
-    ("pieces", "why"),
-    [(chain([OK], slowly(b"x", 10_000)), "in time"), (chain([OK], repeat(bytes(9999))), "more than")],
-)
-def test_a_download_is_bounded_in_time_and_size(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pieces: Iterable[bytes], why: str
-) -> None:
-    monkeypatch.setattr(downloads, "MAX_WAIT_SECONDS", 0.1 if why == "in time" else 30)
-    monkeypatch.setattr(downloads, "MAX_DOWNLOAD_BYTES", 1 << 20)
-    (tmp_path / why).mkdir()
-    with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match=why):
-        download_artifacts(
-            f"http://{host}", [subject()], str(tmp_path / why), [f"http://{host}"], no_progress
-        )
-
-
-def test_a_content_length_over_the_limit_is_refused_before_the_first_chunk() -> None:
-    head = b"HTTP/1.1 200 OK\r\nContent-Length: " + b"9" * 400 + b"\r\n\r\n"
-    with serving(lambda _: [head, b"x"]) as host, pytest.raises(HttpRequestError, match="more than"):
-        next(fetch_chunks(f"http://{host}", FetchLimits(max_bytes=10, seconds=10)))
-
-
 @pytest.mark.slow
 def test_a_download_that_starts_fast_and_then_trickles_times_out() -> None:
-    limits = FetchLimits(max_bytes=1 << 20, seconds=0.5, min_bytes_per_second=1000)
+    client = HttpClient(seconds=0.5, min_bytes_per_second=1000)
     pieces = chain([OK, bytes(500_000)], slowly(b"x", 200))
     with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match="in time"):
-        list(fetch_chunks(f"http://{host}", limits))
+        client.call("GET", parse_http_url(f"http://{host}"), {}, max_bytes=1 << 20)
 
 
 @pytest.mark.slow
 def test_a_download_above_the_minimum_rate_may_exceed_the_base_time_limit() -> None:
+    client = HttpClient(seconds=1, min_bytes_per_second=10)
     with serving(lambda _: chain([OK], slowly(b"x" * 100, 60))) as host:
-        pieces = fetch_chunks(
-            f"http://{host}", FetchLimits(max_bytes=6000, seconds=1, min_bytes_per_second=10)
-        )
-        assert sum(len(chunk.data) for chunk in pieces) == 6000
+        assert len(client.call("GET", parse_http_url(f"http://{host}"), {}, max_bytes=6000).body) == 6000
