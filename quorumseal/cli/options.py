@@ -94,19 +94,12 @@ class DiffOptions:
 
     diff: bool
     html: bool
-    repository: str | None
 
 
 def add_diff_options(parser: ArgumentParser) -> None:
-    """Add ``--diff``, ``--html``, and ``--source``, which control how a diff is displayed."""
+    """Add ``--diff`` and ``--html``, which control how a diff is displayed."""
     parser.add_argument("--diff", action="store_true", help="view the diff in a pager")
     parser.add_argument("--html", action="store_true", help="write the diff to a private HTML file")
-    parser.add_argument(
-        "--source",
-        dest="repository",
-        metavar="DIR|COMMIT",
-        help="list content that is not in this Git repository or commit first",
-    )
 
 
 def home_option(typed: Sequence[str]) -> str:

@@ -64,7 +64,7 @@ def run(options: Options) -> int:
         review, regular = review_with_partner(context.agent, ceremony, sources)
         record = context.record(release)
         evidence = {**(regular.evidence if regular else {}), **review.evidence}
-        wants_diff, diff = options.diff or options.html or options.repository is not None, None
+        wants_diff, diff = options.diff or options.html, None
         if wants_diff or context.as_json or options.evidence_to is not None:  # The reader may never return.
             note_files(context, ceremony.request, is_read=True)
         if options.evidence_to is not None:
@@ -74,9 +74,7 @@ def run(options: Options) -> int:
         if wants_diff:
             from signer_agent.review.diff import show_release_diff
 
-            diff = show_release_diff(
-                context, review, as_page=options.html, as_json=context.as_json, source=options.repository
-            )
+            diff = show_release_diff(context, review, as_page=options.html, as_json=context.as_json)
         if context.as_json:
             digest, findings = ceremony.request.digest, plain(review.findings)
             more = {"diff": diff, "targets": plain(publication_targets(context.agent, ceremony.request))}

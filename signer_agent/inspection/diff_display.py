@@ -47,8 +47,6 @@ class DiffParams(JsonObject):
     form: DiffFormat
     width: int
     color: bool = False
-    source: str | None = None
-    """The local Git repository or commit that was given with ``--source``."""
 
 
 def render_diff_in_worker(params: DiffParams) -> str:
@@ -57,9 +55,8 @@ def render_diff_in_worker(params: DiffParams) -> str:
     try:
         return run_worker(_WORKER, request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS).decode()
     except QuorumsealError:
-        next_step = "Check that --source is a Git repository or a commit." if params.source else "Try again."
         raise UserFacingError(
-            "service.failed", "The diff could not be generated", next_step, cause="diff"
+            "service.failed", "The diff could not be generated", "Try again.", cause="diff"
         ) from None
 
 

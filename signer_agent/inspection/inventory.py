@@ -58,11 +58,6 @@ class ContainedFile(Frozen):
     size: int
     digest: str
     """The SHA-256 digest of the contents, in hexadecimal."""
-    git_digest: str = ""
-    """The Git blob ID of the contents.
-
-    The ID is computed only for a comparison with a source repository.
-    """
     obstacle: Obstacle | None = None
     weight: int = 0
     """How much of a diff's budget it takes to show every line of the file."""

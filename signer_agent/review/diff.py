@@ -18,12 +18,11 @@ def show_release_diff(
     *,
     as_page: bool = False,
     as_json: bool = False,
-    source: str | None = None,
 ) -> object:
     """Display the diff as text or an HTML page, and return the value of ``diff`` for the JSON output."""
     if not review.request.action.releases:
         reason = f"A request to {review.request.action} a release has no diff"
-        raise UserFacingError("usage.arguments", reason, "Omit --diff, --html, and --source.")
+        raise UserFacingError("usage.arguments", reason, "Omit --diff and --html.")
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
     stream = sys.stderr if context.as_json else sys.stdout
@@ -39,6 +38,6 @@ def show_release_diff(
                 "service.failed", COPY_FAILED, "Check the free disk space, and try again.", cause="diff"
             ) from None
         drawn = render_diff_in_worker(
-            DiffParams(sample=inputs, form=form, width=style.width, color=style.color, source=source)
+            DiffParams(sample=inputs, form=form, width=style.width, color=style.color)
         )
     return show_diff(drawn, form, stream)

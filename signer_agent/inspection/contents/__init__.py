@@ -7,6 +7,5 @@ then reads both into an ``inventory``, which describes the files inside an artif
 diff cannot show. The contents of container images are not inspected.
 
 ``inventory_storage`` serializes an inventory, so that it can leave the sandbox and be stored in a cache. With
-the cache, a later review does not need the files of the previous release. ``source_files`` compares an
-artifact with its Git repository, to find files that only the artifact has.
+the cache, a later review does not need the files of the previous release.
 """

@@ -18,7 +18,6 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.record.finding_types import CANNOT_SHOW, NOT_INSPECTED, Finding, fact, unchecked, warning
 from quorumseal.terminal.formatting import count_text, size_text
 from signer_agent.inspection.contents.sandboxed_reader import compare_inventories, read_inventory
-from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.formats.source_code import is_code, is_test
 from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
 
@@ -62,25 +61,22 @@ class ReleaseComparer:
     Args:
         versions: The version of the previous release, and that of the release under review.
         until: The deadline, as a value of ``time.monotonic``.
-        source: The files in the source repository, if the artifacts should be compared with them too.
         is_first: Whether this is a product's first release, in which no file was ever shown before.
     """
 
-    def __init__(
-        self, versions: Versions, *, until: float, source: SourceFiles | None = None, is_first: bool = False
-    ) -> None:
-        self.until, self.source, self._versions, self._is_first = until, source, versions, is_first
+    def __init__(self, versions: Versions, *, until: float, is_first: bool = False) -> None:
+        self.until, self._versions, self._is_first = until, versions, is_first
         self._room, self._reserved = MAX_DIFF_WEIGHT, set[tuple[str, ...]]()
 
     def read(self, path: str, name: str) -> Inventory:
-        """Return the inventory of the artifact at ``path``, with Git blob IDs if there is a source."""
-        return read_inventory(path, name, until=self.until, with_git_digests=self.source is not None)
+        """Return the inventory of the artifact at ``path``."""
+        return read_inventory(path, name, until=self.until)
 
     def compare(self, old: Inventory | None, new: Inventory) -> tuple[list[Finding], list[FileChange]]:
         """Return an artifact's findings, and its changed files in the order in which they get room."""
         if old and old.format is new.format is ArchiveFormat.FILE:  # The caller has already paired these.
             old = replace(old, files=dict(zip(new.files, old.files.values(), strict=False)))
-        findings = compare_inventories(old, new, self._versions, until=self.until, source=self.source)
+        findings = compare_inventories(old, new, self._versions, until=self.until)
         changes = [*map(self._reserve, _list_changes(old, new))]
         findings += [*self._name_gaps(old, changes), _count(old, new, changes)]
         return sorted(findings, key=lambda finding: finding.severity.rank), changes

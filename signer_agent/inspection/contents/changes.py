@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal.record.finding_types import Finding, critical, fact, unchecked, warning
-from signer_agent.inspection.contents.source_files import SourceFiles, compare_with_source
 from signer_agent.inspection.formats.debian_package import list_followed_links
 from signer_agent.inspection.installers import npm
 from signer_agent.inspection.installers.controlling_files import compare_controlling_files
@@ -20,9 +19,7 @@ NEW_ADDRESS: Final = "new-address"
 _VERSION_SUFFIX: Final = re.compile(r"(?:^|[-_./])v?\d.*", re.DOTALL)
 
 
-def find_changes(
-    old: Inventory | None, new: Inventory, versions: Versions, *, source: SourceFiles | None = None
-) -> list[Finding]:
+def find_changes(old: Inventory | None, new: Inventory, versions: Versions) -> list[Finding]:
     """Compare two inventories, and return the findings in the order of their importance.
 
     Args:
@@ -30,14 +27,12 @@ def find_changes(
             attacker gains nothing by making the previous version unavailable.
         new: The artifact under review.
         versions: The versions of the two releases.
-        source: The files in the source repository, if the artifact should be compared with them too.
     """
     old = old or Inventory(format=new.format)
     findings = [
         *_check_structure(old, new),
         *compare_controlling_files(old, new, versions),
         *_check_npm_publication(old, new),
-        *(() if source is None else compare_with_source(old, new, source)),
         *_find_saved_image(new),
     ]
     if addresses := sorted(new.addresses - old.addresses):

@@ -16,7 +16,6 @@ from quorumseal.statements.image_file_split import images_in
 from quorumseal.terminal.formatting import names_text
 from signer_agent.inspection.contents.changed_files import ReleaseComparer
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
-from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.contents.without_baseline import reassess_first_release, reassess_uncompared
 from signer_agent.inspection.findings import NOT_ASSESSED, label_finding
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
@@ -56,12 +55,10 @@ def compare_release(inputs: InspectionInput, *, until: float) -> Iterator[Findin
     yield from _report_images(inputs)
 
 
-def make_comparer(
-    inputs: InspectionInput, *, until: float, source: SourceFiles | None = None
-) -> ReleaseComparer:
+def make_comparer(inputs: InspectionInput, *, until: float) -> ReleaseComparer:
     """Return a comparer for the release, so that the review and the diff start from the same facts."""
     versions = Versions(inputs.baseline.version if inputs.baseline else "", inputs.version)
-    return ReleaseComparer(versions, until=until, source=source, is_first=inputs.is_first)
+    return ReleaseComparer(versions, until=until, is_first=inputs.is_first)
 
 
 def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:

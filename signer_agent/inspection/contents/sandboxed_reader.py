@@ -17,7 +17,6 @@ from quorumseal.record.finding_types import Finding, critical
 from quorumseal.system.files import open_regular_file
 from signer_agent.inspection.contents.changes import find_changes
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
-from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.findings import read_answer, write_answer
 from signer_agent.inspection.formats.artifact import load_decoders, read_artifact
 from signer_agent.inspection.formats.file_collector import FileSelection
@@ -39,16 +38,15 @@ UNFINISHED: Final = critical(
 )
 
 
-def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool = False) -> Inventory:
+def read_inventory(path: str, name: str, *, until: float) -> Inventory:
     """Return the inventory of an artifact. If reading failed, its ``incomplete`` field gives the reason.
 
     Args:
         path: The location of the artifact on disk.
         name: The artifact's file name in the release, which affects how installers interpret it.
         until: The deadline, as a value of ``time.monotonic``.
-        with_git_digests: Whether to compute Git blob IDs for a comparison with a source repository.
     """
-    answer = _read_sandboxed(path, partial(_list_files, name, with_git_digests), until)
+    answer = _read_sandboxed(path, partial(_list_files, name), until)
     try:
         return read_inventory_bytes(answer)
     except ValueError:
@@ -72,12 +70,12 @@ def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until
     return selection.found
 
 
-def _list_files(name: str, with_git_digests: bool, descriptor: int, seconds: float) -> bytes:
-    return write_inventory(read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests))
+def _list_files(name: str, descriptor: int, seconds: float) -> bytes:
+    return write_inventory(read_artifact(descriptor, name, seconds))
 
 
 def _extract_files(name: str, selection: FileSelection, descriptor: int, seconds: float) -> bytes:
-    read_artifact(descriptor, name, seconds, with_git_digests=False, sought=selection)
+    read_artifact(descriptor, name, seconds, sought=selection)
     return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
 
 
@@ -96,15 +94,10 @@ def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float
 
 
 def compare_inventories(
-    old: Inventory | None,
-    new: Inventory,
-    versions: Versions,
-    *,
-    until: float,
-    source: SourceFiles | None = None,
+    old: Inventory | None, new: Inventory, versions: Versions, *, until: float
 ) -> list[Finding]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
-    compare = partial(_compare, old, new, versions, source)
+    compare = partial(_compare, old, new, versions)
     answer = run_sandboxed(
         compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
     )
@@ -114,5 +107,5 @@ def compare_inventories(
         return [UNFINISHED]
 
 
-def _compare(old: Inventory | None, new: Inventory, versions: Versions, source: SourceFiles | None) -> bytes:
-    return write_answer(find_changes(old, new, versions, source=source))
+def _compare(old: Inventory | None, new: Inventory, versions: Versions) -> bytes:
+    return write_answer(find_changes(old, new, versions))

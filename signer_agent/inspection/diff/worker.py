@@ -15,7 +15,6 @@ from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
 from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.release_comparison import make_comparer, match_artifacts, reassess
-from signer_agent.inspection.contents.source_files import SourceFiles, read_source_files
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
 from signer_agent.inspection.diff.screen import render_diff
@@ -23,15 +22,15 @@ from signer_agent.inspection.diff_display import MAX_DIFF_SECONDS, DiffParams
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 
 
-def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: float) -> ReleaseDiff:
+def read_release(inputs: InspectionInput, *, until: float) -> ReleaseDiff:
     """Return the diff between a release and its baseline, with a warning for each unavailable artifact."""
-    comparer, cache = make_comparer(inputs, until=until, source=source), InventoryCache(inputs.memory)
+    comparer, cache = make_comparer(inputs, until=until), InventoryCache(inputs.memory)
     builder, pairs = DiffBuilder(comparer), match_artifacts(inputs)
 
     def open_package(file: LocalFile) -> Package | None:
         name = PurePosixPath(file.name).name
         inventory = cache.find(file.key)
-        if file.path and (inventory is None or source is not None):  # A cached inventory has no Git blob IDs.
+        if file.path and inventory is None:
             inventory = comparer.read(file.path, name)
         return Package(name, inventory, file.path) if inventory else None
 
@@ -61,8 +60,7 @@ def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: 
 def main() -> None:
     """Render one diff and exit."""
     params = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
-    source = read_source_files(params.source) if params.source else None
-    change = read_release(params.sample, source, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
+    change = read_release(params.sample, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
     sys.stdout.buffer.write(
         render_diff(change, params.form, OutputStyle(width=params.width, color=params.color)).encode()
     )

@@ -82,7 +82,7 @@ def load_decoders() -> None:
 
 
 def read_artifact(
-    descriptor: int, name: str, seconds: float, *, with_git_digests: bool, sought: FileSelection | None = None
+    descriptor: int, name: str, seconds: float, *, sought: FileSelection | None = None
 ) -> Inventory:
     """Return the inventory of an artifact. If reading fails, its ``incomplete`` field gives the reason.
 
@@ -92,16 +92,13 @@ def read_artifact(
         descriptor: An open file descriptor of the artifact.
         name: The artifact's file name, which affects how installers interpret it.
         seconds: The limit on CPU time.
-        with_git_digests: Whether to compute the Git blob ID of each file.
         sought: Receives the contents of the files that a diff needs.
     """
     size = os.lseek(descriptor, 0, os.SEEK_END)
     budget = ResourceBudget(size, seconds)
 
     def start(format_: ArchiveFormat) -> FileCollector:
-        return FileCollector(
-            format_, name, budget, sought or FileSelection(), with_git_digests=with_git_digests
-        )
+        return FileCollector(format_, name, budget, sought or FileSelection())
 
     def open_unpacked(*, single_stream: bool = False) -> Iterator[bytes]:
         return unpack(read_part(descriptor, 0, size), budget, single_stream=single_stream)

@@ -122,7 +122,7 @@ def read(data: bytes) -> bool:
     wrapped = wrap(data[1:])
     with TemporaryFile() as file:
         os.write(file.fileno(), wrapped)
-        found = read_artifact(file.fileno(), name, _SECONDS, with_git_digests=False)
+        found = read_artifact(file.fileno(), name, _SECONDS)
     assert read_inventory_bytes(write_inventory(found)) == found
     find_changes(None, found, Versions())
     if found.incomplete or found.outside or found.duplicates:

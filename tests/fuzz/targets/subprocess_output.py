@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fuzzes the output of Git in an untrusted repository, and of artifact readers that have been compromised."""
+"""Fuzzes the output of artifact readers that have been compromised."""
 
 import hashlib
-import re
 import zlib
 from collections.abc import Iterator
-from subprocess import CompletedProcess
 from typing import Final
 from unittest.mock import patch
 
@@ -13,25 +11,12 @@ from quorumseal.record.finding_types import claim, read_findings, warning, write
 from quorumseal.record.severity import Severity
 from signer_agent.inspection.contents import sandboxed_reader
 from signer_agent.inspection.contents.inventory_storage import read_inventory_bytes, write_inventory
-from signer_agent.inspection.contents.source_files import (
-    compare_with_source,
-    read_source_files,
-)
 from signer_agent.inspection.findings import merge_findings, write_answer
-from signer_agent.inspection.inventory import ArchiveFormat, ContainedFile, Inventory, Versions
+from signer_agent.inspection.inventory import ContainedFile, Versions
 from tests.fuzz.target import Target, check_honest
 from tests.signer_agent.inspection.inventories import FULL
 
-_FILE: Final = ContainedFile(size=1, digest=hashlib.sha256(b"1").hexdigest(), git_digest="ab")
-
-
-def _read_listing(listing: bytes) -> bool:
-    with patch("subprocess.run", lambda *_, **__: CompletedProcess([], 0, listing)):
-        source = read_source_files("HEAD")
-    package = Inventory(format=ArchiveFormat.ZIP, files={"a.js": _FILE})
-    is_there = not any(compare_with_source(Inventory(format=ArchiveFormat.ZIP), package, source))
-    check_honest(not is_there or re.search(rb" blob ab(\t|\0|$)", listing), source)
-    return is_there
+_FILE: Final = ContainedFile(size=1, digest=hashlib.sha256(b"1").hexdigest())
 
 
 def _read_inventory(unpacked: bytes) -> bool:
@@ -62,14 +47,13 @@ def _read_findings(answer: bytes) -> bool:
 
 def read_answer(data: bytes) -> bool:
     """Parse a subprocess's output. The first byte selects the operation."""
-    return (_read_listing, _read_inventory, _read_contents, _read_findings)[sum(data[:1]) % 4](data[1:])
+    return (_read_inventory, _read_contents, _read_findings)[sum(data[:1]) % 3](data[1:])
 
 
 def answers() -> Iterator[bytes]:
-    yield b"0100644 blob ab\tsrc/a.js\x00120000 blob cd\tb\x00160000 commit ef\tc\0"
-    yield b"1" + zlib.decompress(write_inventory(FULL))
-    yield b"2\0\0\0\x012\0\0\0\x011"
-    yield b"3" + write_answer([warning("a", "b", "cdef"), warning("a", "c"), claim("b", "proved")], ["b"])
+    yield b"0" + zlib.decompress(write_inventory(FULL))
+    yield b"1\0\0\0\x012\0\0\0\x011"
+    yield b"2" + write_answer([warning("a", "b", "cdef"), warning("a", "c"), claim("b", "proved")], ["b"])
 
 
 TARGETS: Final = {"children": Target(read_answer, answers)}

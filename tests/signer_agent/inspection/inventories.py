@@ -234,7 +234,6 @@ FULL = Inventory(
         "b\n\u202e": ContainedFile(
             size=1 << 40,
             digest="cd" * 32,
-            git_digest="ef" * 20,
             obstacle=Obstacle.BINARY,
             is_set_uid=True,
             weight=70_000,

@@ -14,7 +14,6 @@ import pytest
 from quorumseal.record.finding_types import Finding
 from signer_agent.inspection.contents import sandboxed_reader
 from signer_agent.inspection.contents.changed_files import ReleaseComparer
-from signer_agent.inspection.contents.source_files import SourceFiles
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import read_files
 from signer_agent.inspection.formats.artifact import read_artifact
@@ -40,8 +39,8 @@ def codes_of(asked: InspectionInput) -> set[str]:
     return {finding.code for finding in examine(asked).findings if finding.is_warning}
 
 
-def comparer(versions: Versions | None = None, source: SourceFiles | None = None) -> ReleaseComparer:
-    return ReleaseComparer(versions or Versions(), until=time.monotonic() + 600, source=source)
+def comparer(versions: Versions | None = None) -> ReleaseComparer:
+    return ReleaseComparer(versions or Versions(), until=time.monotonic() + 600)
 
 
 def findings_of(old: Inventory | None, new: Inventory, versions: Versions | None = None) -> list[Finding]:
@@ -66,11 +65,9 @@ def needs(program: str) -> pytest.MarkDecorator:
     )
 
 
-def read(
-    data: bytes, name: str = "widget.crate", seconds: float = 30, *, with_git_digests: bool = False
-) -> Inventory:
+def read(data: bytes, name: str = "widget.crate", seconds: float = 30) -> Inventory:
     """Read without a process of its own, which takes longer than most rows."""
     with TemporaryFile() as file:
         file.write(data)
         file.flush()
-        return read_artifact(file.fileno(), name, seconds, with_git_digests=with_git_digests)
+        return read_artifact(file.fileno(), name, seconds)

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people see of two files, as the command prints it."""
 
-import hashlib
 import json
-import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -68,57 +66,3 @@ def test_a_character_that_ends_a_comment_stays_visible_in_the_line_under_a_warni
     )
     main(["compare", old, new])
     assert f"│ + #⟨U+{ord(character):04X}⟩spy" in capsys.readouterr().out
-
-
-@pytest.fixture
-def repository(tmp_path: Path) -> Path:
-    """A repository with the source of a package."""
-    directory = tmp_path / "repository"
-    (directory / "src").mkdir(parents=True)
-    (directory / "package.json").write_text(MANIFEST)
-    (directory / "src" / "index.js").write_text("1")
-    git = ["git", "-C", str(directory), "-c", "user.name=x", "-c", "user.email=x@x.example"]
-    for words in (["init", "-q"], ["add", "."], ["commit", "-qm", "first"]):
-        subprocess.run([*git, *words], check=True)
-    return directory
-
-
-@pytest.mark.slow
-def test_the_source_option_reports_code_and_build_files_that_are_not_in_the_repository(
-    tmp_path: Path, repository: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    made = {"package.json": MANIFEST, "index.js": "1", "dist.js": "made by the build"}
-    old, same = pack(tmp_path / "old.tgz", made), pack(tmp_path / "same.tgz", made)
-    assert main(["compare", old, same, "--source", str(repository)]) == 0
-    assert "· 1 other file" in capsys.readouterr().out
-    other = pack(tmp_path / "other.tgz", made | {"index.js": "2", "m4/build-to-host.m4": "x"})
-    assert main(["compare", old, other, "--source", str(repository)]) == 3
-    lines = [line.strip(" │") for line in capsys.readouterr().out.splitlines()]
-    assert lines[2] == "m4/build-to-host.m4"
-    assert lines[4] == "index.js"
-
-
-@pytest.mark.slow
-def test_a_submodule_entry_with_a_files_hash_does_not_count_as_that_files_source(
-    tmp_path: Path, repository: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    digest = hashlib.sha1(b"blob 4\0worm").hexdigest()  # noqa: S324 - git's name for the bytes
-    git = ["git", "-C", str(repository), "-c", "user.name=x", "-c", "user.email=x@x.example"]
-    for words in (
-        ["update-index", "--add", "--cacheinfo", f"160000,{digest},vendor"],
-        ["commit", "-qm", "a"],
-    ):
-        subprocess.run([*git, *words], check=True)
-    old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST, "index.js": "1"})
-    new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST, "index.js": "worm"})
-    assert main(["compare", old, new, "--source", str(repository)]) == 3
-    assert "index.js" in capsys.readouterr().out
-
-
-def test_a_source_option_that_is_not_a_git_commit_is_refused(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST})
-    assert main(["compare", new, "--source", "--upload-pack=x"]) == 2
-    assert main(["compare", new, "--source=--upload-pack=x"]) != 0
-    assert "Git cannot read the commit" in capsys.readouterr().err

@@ -5,7 +5,6 @@ import gzip
 import json
 import re
 import stat
-import subprocess
 import time
 from pathlib import Path
 
@@ -17,11 +16,9 @@ from quorumseal.cli.main import main
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle, columns
 from signer_agent.inspection.contents import changed_files
-from signer_agent.inspection.contents.source_files import read_source_files
 from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
-from signer_agent.inspection.diff.packages import read_files
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff.worker import read_release
 from signer_agent.inspection.inspector_runner import Baseline
@@ -37,7 +34,7 @@ from tests.signer_agent.inspection.archives import (
     with_field,
     zipped,
 )
-from tests.signer_agent.inspection.samples import change_of, comparer, local, sample, write_versions
+from tests.signer_agent.inspection.samples import change_of, local, sample, write_versions
 
 pytestmark = pytest.mark.slow
 
@@ -269,7 +266,7 @@ def python_diff(directory: Path, in_source: dict[str, str], in_wheel: dict[str, 
         for version, files in (("1.0", [{"widget/a.py": "a\n"}] * 2), ("1.1", [in_source, in_wheel]))
     )
     inputs = sample(*new, baseline=Baseline(version="1.0", requested_at=START, artifacts=tuple(old)))
-    return read_release(inputs, None, until=time.monotonic() + 300)
+    return read_release(inputs, until=time.monotonic() + 300)
 
 
 def test_identical_changes_are_merged_and_code_comes_before_tests_and_metadata(tmp_path: Path) -> None:
@@ -341,17 +338,6 @@ def test_an_archive_with_a_million_files_is_a_critical_finding(tmp_path: Path) -
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
     assert change.severity is Severity.CRITICAL
     assert "Cannot fully inspect the artifact" in draw_terminal_diff(change, OutputStyle())
-
-
-def test_files_missing_from_the_source_repository_are_listed_first(tmp_path: Path) -> None:
-    (tmp_path / "package.json").write_text(NEW["package.json"])
-    (tmp_path / "setup.js").write_text(NEW["setup.js"])
-    for words in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
-        subprocess.run(["git", *words.split()], cwd=tmp_path, check=True, capture_output=True)
-    paths = write_versions(tmp_path, npm(OLD), npm(NEW))
-    change = read_files(paths, comparer(source=read_source_files(str(tmp_path))))
-    lacking = [file.name for file in change.files if file.lacks_source]
-    assert lacking == [file.name for file in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
 
 
 def test_the_html_diff_is_one_private_file_without_scripts_or_external_resources(

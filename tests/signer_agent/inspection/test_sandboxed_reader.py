@@ -136,11 +136,9 @@ def test_the_inventory_flags_unreadable_code_binaries_setuid_files_and_network_u
             entry("d/f", kind=tarfile.SYMTYPE, link="a.js"),
             entry("d/g", kind=tarfile.LNKTYPE, link="d/c", mode=0o4755),
         ),
-        with_git_digests=True,
     )
     files = inventory.files
     assert files["a.js"].obstacle is Obstacle.LONG_LINES
-    assert files["a.js"].git_digest == "860d86524d5596d61c67065b306ea71a921c4163"
     assert [name for name, file in files.items() if file.obstacle is Obstacle.BINARY] == ["c", "g"]
     assert [name for name, file in files.items() if file.is_set_uid] == ["c", "e", "g"]
     assert files["f"].link == "a.js"

@@ -54,7 +54,7 @@ def test_a_first_release_has_no_warnings_for_its_own_modules_commands_and_depend
     facts = {finding.code for finding in examine(inputs).findings if finding.severity is Severity.FACT}
     assert facts >= ALL_NEW
     assert codes_of(inputs) == set()
-    assert not read_release(inputs, None, until=1e9).warnings
+    assert not read_release(inputs, until=1e9).warnings
     assert codes_of(sample(*files)) == ALL_NEW
 
 
@@ -93,7 +93,7 @@ def test_a_missing_previous_release_is_one_warning_and_nothing_is_called_new(tmp
     assert codes_of(inputs) == {"baseline-missing"}
     text = " ".join(finding.message for finding in examine(inputs).findings).lower()
     assert [word for word in ("new", "compared", "added", "previously") if word in text] == []
-    diff = read_release(inputs, None, until=1e9)
+    diff = read_release(inputs, until=1e9)
     assert [finding.code for finding in diff.warnings] == ["baseline-missing"]
 
 
