@@ -89,19 +89,6 @@ def read_rfc3339_time(text: str) -> datetime:
     raise ArgumentTypeError("expected a time such as 2027-01-04T09:00:00Z")
 
 
-class DiffOptions:
-    """The options that ``add_diff_options`` adds."""
-
-    diff: bool
-    html: bool
-
-
-def add_diff_options(parser: ArgumentParser) -> None:
-    """Add ``--diff`` and ``--html``, which control how a diff is displayed."""
-    parser.add_argument("--diff", action="store_true", help="view the diff in a pager")
-    parser.add_argument("--html", action="store_true", help="write the diff to a private HTML file")
-
-
 def home_option(typed: Sequence[str]) -> str:
     """Extract ``--home DIR`` from a command line, so that it can be appended to a suggested command.
 

@@ -4,7 +4,7 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.options import AgentOptions, DiffOptions, add_agent_options, add_diff_options
+from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
@@ -39,10 +39,11 @@ to also see the lines that changed since the previous release.
   quorumseal review widget@1.0 --diff"""
 
 
-class Options(AgentOptions, ReleaseArgument, DiffOptions, RequestIdOption):
+class Options(AgentOptions, ReleaseArgument, RequestIdOption):
     """The options of ``quorumseal review``."""
 
     files: list[str]
+    diff: bool
     evidence_to: str | None
 
 
@@ -50,7 +51,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add_release_argument(parser)
     add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
-    add_diff_options(parser)
+    add("--diff", action="store_true", help="view the diff in a pager")
     add("--evidence-to", metavar="DIR", help="save the requester's evidence in a new directory")
     add_request_option(parser)
     add_agent_options(parser)
@@ -64,17 +65,17 @@ def run(options: Options) -> int:
         review, regular = review_with_partner(context.agent, ceremony, sources)
         record = context.record(release)
         evidence = {**(regular.evidence if regular else {}), **review.evidence}
-        wants_diff, diff = options.diff or options.html, None
-        if wants_diff or context.as_json or options.evidence_to is not None:  # The reader may never return.
+        if options.diff or context.as_json or options.evidence_to is not None:  # The reader may never return.
             note_files(context, ceremony.request, is_read=True)
         if options.evidence_to is not None:
             save_evidence(evidence, options.evidence_to)
         if ceremony.ending is None:
             remember_reviewed(context, group[0].request)
-        if wants_diff:
+        diff = None
+        if options.diff:
             from signer_agent.review.diff import show_release_diff
 
-            diff = show_release_diff(context, review, as_page=options.html, as_json=context.as_json)
+            diff = show_release_diff(context, review, as_json=context.as_json)
         if context.as_json:
             digest, findings = ceremony.request.digest, plain(review.findings)
             more = {"diff": diff, "targets": plain(publication_targets(context.agent, ceremony.request))}
@@ -100,7 +101,7 @@ def run(options: Options) -> int:
             screen.command(
                 "To save the evidence:", context.repeat_command(f"--evidence-to evidence-{release.version}")
             )
-        if review.has_diff and not wants_diff:
+        if review.has_diff and not options.diff:
             screen.command("To view the diff:", context.repeat_command("--diff"))
         label, arguments = _next_step(review, sources, is_named=options.request is not None)
         if review.warnings and arguments.startswith("approve "):

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.frozen import replace
-from signer_agent.inspection.diff_display import DiffFormat, DiffParams, render_diff_in_worker
+from signer_agent.inspection.diff_display import DiffParams, render_diff_in_worker
 from signer_agent.inspection.inspector_runner import Baseline, InspectionInput, inspect
 from tests.harness.documents import START
 from tests.signer_agent.inspection.archives import deb, entry, tar, tgz, zipped
@@ -78,7 +78,7 @@ print(json.dumps(render_diff_in_worker(DiffParams.read(FieldReader(json.load(sys
 """
     release = make_release(tmp_path)
     wheel_only = replace(release, artifacts=release.artifacts[1:2])
-    params = DiffParams(sample=wheel_only, form=DiffFormat.SCREEN, width=80)
+    params = DiffParams(sample=wheel_only, width=80)
     on_linux = render_diff_in_worker(params)
     assert "evil.example/a" in on_linux
     assert json.loads(run_script(wine, script, tmp_path, params.to_json())) == on_linux

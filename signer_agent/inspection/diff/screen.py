@@ -5,11 +5,9 @@ Every line from a file is printed after a vertical bar, and that character is es
 A malicious file therefore cannot imitate Quorumseal's own output.
 """
 
-import json
 from io import StringIO
 from typing import Final
 
-from quorumseal.frozen import plain
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
@@ -22,7 +20,6 @@ from signer_agent.inspection.diff.model import (
     line_text,
     quote_labeled_name,
 )
-from signer_agent.inspection.diff_display import DiffFormat
 
 _GUTTER, _CONTINUATION = " │ ", " ┆ "
 _COLORS: Final = {"+": "94", "-": "2"}
@@ -62,12 +59,3 @@ def _draw_line(line: DiffLine, style: OutputStyle) -> str:
     parts = break_word(line_text(line), style.width - len(line.sign + _GUTTER))
     rows = (line.sign + (_CONTINUATION if number else _GUTTER) + part for number, part in enumerate(parts))
     return "".join(style.tint(row, _COLORS.get(line.sign)) + "\n" for row in rows)
-
-
-def render_diff(change: ReleaseDiff, form: DiffFormat, style: OutputStyle) -> str:
-    """Render a diff as terminal output, an HTML page, or JSON."""
-    if form is DiffFormat.PAGE:
-        from signer_agent.inspection.diff.html import draw_page
-
-        return draw_page(change)
-    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_terminal_diff(change, style)

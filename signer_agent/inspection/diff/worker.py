@@ -10,6 +10,7 @@ import time
 from functools import partial
 from pathlib import PurePosixPath
 
+from quorumseal.frozen import plain
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
@@ -17,7 +18,7 @@ from signer_agent.inspection.contents.inventory_storage import InventoryCache
 from signer_agent.inspection.contents.release_comparison import make_comparer, match_artifacts, reassess
 from signer_agent.inspection.diff.model import ReleaseDiff
 from signer_agent.inspection.diff.packages import DiffBuilder, Package
-from signer_agent.inspection.diff.screen import render_diff
+from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.diff_display import MAX_DIFF_SECONDS, DiffParams
 from signer_agent.inspection.inspector_runner import InspectionInput, LocalFile
 
@@ -61,9 +62,9 @@ def main() -> None:
     """Render one diff and exit."""
     params = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
     change = read_release(params.sample, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
-    sys.stdout.buffer.write(
-        render_diff(change, params.form, OutputStyle(width=params.width, color=params.color)).encode()
-    )
+    style = OutputStyle(width=params.width, color=params.color)
+    rendered = json.dumps(plain(change.files)) if params.as_json else draw_terminal_diff(change, style)
+    sys.stdout.buffer.write(rendered.encode())
 
 
 if __name__ == "__main__":

@@ -8,7 +8,6 @@ from typing import Final
 
 from quorumseal.record.finding_types import warning
 from quorumseal.terminal.layout import OutputStyle
-from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import (
     ChangedFile,
@@ -18,7 +17,7 @@ from signer_agent.inspection.diff.model import (
 )
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from signer_agent.inspection.formats.plain_text import MAX_LINE_BYTES
-from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
+from tests.fuzz.target import Target, check_honest, check_shown, refusing
 
 _NEXT: Final = b"\n----\n"
 _MAX_BYTES: Final = 4000
@@ -47,8 +46,8 @@ def _apply(lines: Iterable[DiffLine], old: list[tuple[str, int]]) -> list[tuple[
 
 
 def show_difference(data: bytes) -> None:
-    """Diff a file, given as a line with its name and both versions. An odd first byte selects HTML output."""
-    first, _, texts = data[1:_MAX_BYTES].partition(b"\n")
+    """Diff a file, given as a line with its name and both versions."""
+    first, _, texts = data[:_MAX_BYTES].partition(b"\n")
     name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
     hunks = compare_texts(old, new, until=math.inf)
@@ -57,17 +56,14 @@ def show_difference(data: bytes) -> None:
     )
     check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
     change = ReleaseDiff(title=name, findings=findings, files=(file,))
-    if sum(data[:1]) % 2:
-        check_escaped(draw_page(change).encode())
-    else:
-        check_shown(*draw_terminal_diff(change, OutputStyle()).split("\n"))
+    check_shown(*draw_terminal_diff(change, OutputStyle()).split("\n"))
 
 
 def differences() -> list[bytes]:
     old = b"".join(b"line %d\n" % number for number in range(12))
-    odd = f"\tw\u0456dget\u202e\x1b[2J {MARKUP}\r\n".encode()
+    odd = "\tw\u0456dget\u202e\x1b[2J\r\n".encode()
     changes = old.replace(b"line 1\n", odd) + b"node setup.js", b"a" * MAX_LINE_BYTES + b"a\n"
-    return [b"%blib/setup.js\n%b%b%b" % (form, old, _NEXT, new) for form in (b"0", b"1") for new in changes]
+    return [b"lib/setup.js\n%b%b%b" % (old, _NEXT, new) for new in changes]
 
 
 TARGETS: Final = {"diffs": Target(refusing(show_difference), differences)}

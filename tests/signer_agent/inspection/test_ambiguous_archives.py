@@ -11,7 +11,6 @@ import pytest
 from quorumseal.record.finding_types import MAX_FINDING_CHARS
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle
-from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.screen import draw_terminal_diff
 from tests.signer_agent.inspection.archives import (
     PACKAGE_JSON,
@@ -212,13 +211,12 @@ MODE_CHANGES = {
 
 
 @pytest.mark.parametrize(("suffix", "old", "new", "modes"), MODE_CHANGES.values(), ids=MODE_CHANGES)
-def test_a_change_of_mode_alone_is_shown_in_the_terminal_and_on_the_page(
+def test_a_change_of_mode_alone_is_shown_in_the_diff(
     tmp_path: Path, suffix: str, old: bytes, new: bytes, modes: str
 ) -> None:
     change = change_of(tmp_path, old, new, suffix)
     assert [file.summary for file in change.files] == ["mode changed"]
     assert f"Mode changed from {modes}" in draw_terminal_diff(change, OutputStyle(width=79))
-    assert f"Mode changed from {modes}" in draw_page(change)
 
 
 def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) -> None:

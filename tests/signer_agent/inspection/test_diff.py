@@ -2,9 +2,7 @@
 """What people read of the change between two packages, also of those that are made to deceive them."""
 
 import gzip
-import json
 import re
-import stat
 import time
 from pathlib import Path
 
@@ -16,7 +14,6 @@ from quorumseal.cli.main import main
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle, columns
 from signer_agent.inspection.contents import changed_files
-from signer_agent.inspection.diff.html import draw_page
 from signer_agent.inspection.diff.line_comparison import compare_texts
 from signer_agent.inspection.diff.model import ChangedFile, ReleaseDiff
 from signer_agent.inspection.diff.screen import draw_terminal_diff
@@ -92,7 +89,6 @@ def test_the_diff_lists_critical_files_first_and_shows_each_warning_with_its_fil
         "",
         "· gone.js  removed",
         "",
-        "To view the diff in a browser:  quorumseal compare --html old.tgz new.tgz --diff",
     ]
 
 
@@ -190,7 +186,6 @@ def test_padded_lines_are_wrapped_so_that_trailing_code_stays_visible(
     lines = draw_terminal_diff(change, OutputStyle(width=width)).splitlines()
     assert max(map(columns, lines)) <= width
     assert "".join(line[4:] for line in lines if line.startswith("+")).endswith("steal()")
-    assert "steal()" in draw_page(change)
 
 
 @pytest.mark.parametrize(
@@ -230,7 +225,6 @@ def test_the_diff_shows_every_character_of_a_new_name(
 ) -> None:
     change = change_of(tmp_path, old, new, suffix)
     assert PADDED in "".join(draw_terminal_diff(change, OutputStyle()).split())
-    assert PADDED in draw_page(change)
 
 
 def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
@@ -278,8 +272,8 @@ def test_identical_changes_are_merged_and_code_comes_before_tests_and_metadata(t
         ("widget-1.1.tar.gz: tests/test_a.py",),
         ("widget-1.1.tar.gz: PKG-INFO", "widget-1.1.whl: widget.dist-info/METADATA"),
     ]
-    for text in draw_terminal_diff(change, OutputStyle()), draw_page(change):
-        assert "The identical change is also in widget-1.1.whl: widget/a.py" in text
+    text = draw_terminal_diff(change, OutputStyle())
+    assert "The identical change is also in widget-1.1.whl: widget/a.py" in text
 
 
 @pytest.mark.parametrize("in_source", ["a\n", "b\n"], ids=["unchanged", "changed harmlessly"])
@@ -338,21 +332,6 @@ def test_an_archive_with_a_million_files_is_a_critical_finding(tmp_path: Path) -
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
     assert change.severity is Severity.CRITICAL
     assert "Cannot fully inspect the artifact" in draw_terminal_diff(change, OutputStyle())
-
-
-def test_the_html_diff_is_one_private_file_without_scripts_or_external_resources(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    attack = '"><script>alert(1)<\\script><img src=x>\u202e'
-    paths = write_versions(tmp_path, npm(OLD), npm({**NEW, attack.replace("\\", ""): attack}))
-    assert main(["compare", *paths, "--html", "--json"]) == 3
-    page = Path(json.loads(capsys.readouterr().out)["diff"]["page"])
-    assert stat.S_IMODE(page.stat().st_mode) == 0o600
-    text = page.read_text()
-    assert "&lt;script&gt;alert(1)" in text
-    assert "default-src 'none'" in text
-    assert not re.search("<script|<img|<link|<button|<form|\u202e", text)
 
 
 SCRIPT = b"echo hello\n"
