@@ -13,8 +13,6 @@ import pytest
 from deploy.releasing.archives import pack
 from deploy.releasing.components import list_python_packages, write_components
 from deploy.releasing.image import choose_base
-from signer_agent.inspection.evidence.format_detection import parse_json_report
-from signer_agent.inspection.evidence.json_reader import JsonNode
 from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -101,7 +99,7 @@ def test_a_base_image_that_is_not_pinned_by_digest_is_refused(monkeypatch: pytes
         choose_base()
 
 
-def test_the_sbom_lists_the_packages_in_the_image_and_the_inspector_can_read_it(tmp_path: Path) -> None:
+def test_the_sbom_lists_the_packages_in_the_image(tmp_path: Path) -> None:
     name = "opt/quorumseal/lib/python3.13/site-packages/Py_NaCl-1.6.dist-info/METADATA"
     layer = write(tmp_path / "layer", {name: "Name: Py_NaCl\nVersion: 1.6\n"})
     index, manifest = {"manifests": [{"digest": "sha256:aa"}]}, {"layers": [{"digest": "sha256:bb"}]}
@@ -109,7 +107,6 @@ def test_the_sbom_lists_the_packages_in_the_image_and_the_inspector_can_read_it(
     pack(layer, tmp_path / "blobs/sha256/bb", 0)
     listed = json.loads(write_components("1.0", "0" * 40, {"image.tar": [*list_python_packages(tmp_path)]}))
     assert listed["dependencies"] == [{"ref": "image.tar", "dependsOn": ["pkg:pypi/py-nacl@1.6"]}]
-    assert parse_json_report(JsonNode(listed)).text == "1 package listed"
 
 
 @pytest.mark.slow

@@ -65,9 +65,10 @@ def test_a_redirect_out_of_the_allowed_directory_is_not_followed() -> None:
         asked.append(request.split()[1])
         return page(b"", 302, "Location: /admin")
 
-    with serving(answer) as host, pytest.raises(HttpRequestError):
+    with serving(answer) as host:
         fetcher = Fetcher([f"http://{host}/dist"], {})
-        fetcher.get(f"http://{host}/dist/a", {}, deadline=time.monotonic() + 10, max_bytes=10)
+        with pytest.raises(HttpRequestError):
+            fetcher.get(f"http://{host}/dist/a", {}, deadline=time.monotonic() + 10, max_bytes=10)
     assert asked == ["/dist/a"]
 
 

@@ -22,7 +22,6 @@ from signer_agent.inspection.evidence.report_model import (
     Evidence,
     EvidenceKind,
     EvidenceReport,
-    Vulnerability,
 )
 from signer_agent.inspection.inspector_runner import Baseline, InspectionInput
 
@@ -43,25 +42,24 @@ class CheckOutcome(StrEnum):
     PASS = "pass"  # noqa: S105 - This is not a password.
 
 
-class CheckResult(Frozen):
+class CheckResult(Frozen, kw_only=False):
     """The outcome of one check."""
 
     outcome: CheckOutcome
     text: str
     """A one-line summary. Like ``details``, it quotes the evidence and must be shown as untrusted text."""
     details: tuple[str, ...] = ()
-    """Additional lines, such as the names of failed tests or the VEX statements about a vulnerability."""
+    """Additional lines, such as the names of failed tests or the severe vulnerabilities."""
 
 
 def evaluate_check(
-    name: str, evidence: Evidence, artifacts: Artifacts, *, requester: str, at: datetime
+    check: EvidenceKind, evidence: Evidence, artifacts: Artifacts, *, at: datetime
 ) -> CheckResult:
-    """Return the result of the check ``name``, which is ``tests`` or ``vulnerabilities``."""
-    if name == "tests":
-        results = _evaluate_tests(evidence, artifacts, at)
-    else:
-        results = _evaluate_scans(evidence, artifacts, requester, at)
-    return _choose_worst([*results, *map(_unknown_result, evidence.unread)])
+    """Return the result of the ``tests`` check or the ``vulnerabilities`` check."""
+    reports = evidence.of_kind(check)
+    results = [_evaluate_report(report, artifacts, at) for report in reports]
+    unknown = [*_list_gaps(reports, artifacts), *evidence.unread]
+    return _choose_worst([*results, *(CheckResult(CheckOutcome.UNKNOWN, text) for text in unknown)])
 
 
 def count_tests(evidence: Evidence) -> int:
@@ -69,45 +67,7 @@ def count_tests(evidence: Evidence) -> int:
     return sum(report.count for report in evidence.of_kind(EvidenceKind.TESTS))
 
 
-def _evaluate_tests(evidence: Evidence, artifacts: Artifacts, at: datetime) -> list[CheckResult]:
-    reports = evidence.of_kind(EvidenceKind.TESTS)
-    if not reports:
-        return [_unknown_result("no test report is attached")]
-    results = []
-    for report in reports:
-        result = _evaluate_report(report, artifacts)
-        # An old test report can still be valid if the code has not changed, so it only gets a date.
-        if report.made_at and at - report.made_at > MAX_SCAN_AGE:
-            result = replace(result, text=f"{result.text}, on {report.made_at:%Y-%m-%d}")
-        results.append(result)
-    return results + _list_uncovered(reports, artifacts)
-
-
-def _evaluate_scans(
-    evidence: Evidence, artifacts: Artifacts, requester: str, at: datetime
-) -> list[CheckResult]:
-    scans = evidence.of_kind(EvidenceKind.VULNERABILITIES)
-    # Static analysis cannot make this check pass, because it does not examine dependencies. A severe result
-    # from static analysis does make the check fail.
-    findings = [report for report in evidence.reports if report.severe and report not in scans]
-    vex_claims = [vex_claim for report in evidence.reports for vex_claim in report.vex_claims]
-    digests = frozenset[str]().union(*artifacts.values())
-    sboms = [report for report in evidence.of_kind(EvidenceKind.CONTENTS) if report.count]
-    results = []
-    for report in scans + findings:
-        result = _evaluate_report(report, artifacts)
-        if result.outcome is CheckOutcome.PASS:
-            # The SBOM of a multi-platform image names one platform. Grype names both it and the whole image.
-            has_packages = any(not sbom.about or sbom.about & (digests | report.about) for sbom in sboms)
-            outcome, caveat = _assess_scan_quality(report, at, has_packages=has_packages or report.count > 0)
-            result = replace(result, outcome=outcome, text=result.text + caveat)
-        results.append(replace(result, details=tuple(_describe_severe(report, vex_claims, requester))))
-    if not scans:
-        results.append(_unknown_result("no vulnerability scan is attached"))
-    return results + _list_uncovered(scans, artifacts)
-
-
-def _evaluate_report(report: EvidenceReport, artifacts: Artifacts) -> CheckResult:
+def _evaluate_report(report: EvidenceReport, artifacts: Artifacts, at: datetime) -> CheckResult:
     outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
     text = report.text
     is_ours = not report.about or any(report.about & digests for digests in artifacts.values())
@@ -116,51 +76,35 @@ def _evaluate_report(report: EvidenceReport, artifacts: Artifacts) -> CheckResul
         text = f"the report does not identify its subject by SHA-256 or SHA-512: {text}"
     elif not is_ours:
         outcome, text = CheckOutcome.FAIL, f"the report is about a file that is not in this release: {text}"
+    elif report.topic is EvidenceKind.VULNERABILITIES and report.passed:
+        outcome, caveat = _assess_scan_quality(report, at)
+        text += caveat
     return CheckResult(outcome=outcome, text=text, details=report.details)
 
 
-def _assess_scan_quality(
-    report: EvidenceReport, at: datetime, *, has_packages: bool
-) -> tuple[CheckOutcome, str]:
+def _assess_scan_quality(report: EvidenceReport, at: datetime) -> tuple[CheckOutcome, str]:
     """Downgrade a passing scan that is undated, stale, or empty. Return the outcome and text to append."""
     if report.made_at is None or report.made_at > at + _MAX_CLOCK_DIFFERENCE:
-        return CheckOutcome.UNKNOWN, ", but the scan has no valid database date (Grype's JSON format has one)"
+        return CheckOutcome.UNKNOWN, ", but the scan has no valid database date"
     if at - report.made_at > MAX_SCAN_AGE:
         return CheckOutcome.FAIL, f", but the database is from {report.made_at:%Y-%m-%d}. Ask for a new scan"
-    if not has_packages:
-        return CheckOutcome.UNKNOWN, ", but nothing shows that any package was scanned. Ask for an SBOM"
+    if not report.count:
+        advice = "Ask for a Trivy scan with --list-all-pkgs"
+        return CheckOutcome.UNKNOWN, f", but nothing shows that any package was scanned. {advice}"
     return CheckOutcome.PASS, ""
 
 
-def _describe_severe(
-    report: EvidenceReport, vex_claims: Sequence[Vulnerability], requester: str
-) -> Iterator[str]:
-    """Describe each severe vulnerability, followed by any VEX statement that declares it harmless.
-
-    A VEX statement never changes the outcome, because the requester could write such a statement for every
-    failing scan. Signers who agree with the statement can approve a request that waives the check.
-    """
-    for vulnerability in report.severe:
-        yield vulnerability.text
-        for vex_claim in vex_claims:
-            if vulnerability.names & vex_claim.names:
-                yield f"according to {requester}'s evidence, {vex_claim.text}"
-
-
-def _list_uncovered(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[CheckResult]:
-    """Return an unknown result for each artifact that no report covers.
+def _list_gaps(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[str]:
+    """Say that there is no report, or name each artifact that no report covers.
 
     A report that names no artifact is assumed to cover all of them, as the requester implicitly claims.
     """
-    about = frozenset[str]().union(*(report.about for report in reports))
+    if not reports:
+        return ["no report is attached"]
     if not all(report.about for report in reports):
         return []
-    uncovered = [artifact for artifact, digests in artifacts.items() if not about & digests]
-    return [_unknown_result(f"no report covers {artifact}") for artifact in uncovered]
-
-
-def _unknown_result(text: str) -> CheckResult:
-    return CheckResult(outcome=CheckOutcome.UNKNOWN, text=text)
+    about = frozenset[str]().union(*(report.about for report in reports))
+    return [f"no report covers {name}" for name, digests in artifacts.items() if not about & digests]
 
 
 def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:
@@ -196,7 +140,9 @@ def find_claims(
     if unread := evidence.unread:
         yield warning("evidence-unreadable", "Unreadable evidence, which could contain a failure", unread)
     yield from _evaluate_checks(inputs, evidence, earlier, artifacts)
-    yield from _describe_others(inputs, evidence)
+    for report in evidence.reports:
+        if report.topic not in _CHECK_TEXTS and not report.is_signed_provenance:
+            yield unchecked("evidence", "Evidence that was not interpreted", [report.file])
     if inputs.baseline is not None:
         yield from _compare_tests(inputs, inputs.baseline, evidence, earlier)
 
@@ -207,7 +153,7 @@ def _evaluate_checks(
     """Report each check. Missing evidence is a warning if the rule requires it or the baseline had it."""
     present, before = ({report.topic for report in side.reports} for side in (evidence, earlier))
     for check, (report, passed, failed) in _CHECK_TEXTS.items():
-        result = evaluate_check(check, evidence, artifacts, requester=inputs.requester, at=inputs.at)
+        result = evaluate_check(check, evidence, artifacts, at=inputs.at)
         details = (result.text, *result.details)
         if result.outcome is CheckOutcome.PASS:
             yield claim(check.value, f"{passed}, according to {inputs.requester}", details)
@@ -219,21 +165,6 @@ def _evaluate_checks(
             yield warning(f"{check}-missing", f"No {report} is attached")
     if EvidenceKind.PROVENANCE in before - present:
         yield warning("provenance-missing", "No build provenance is attached, unlike in the previous release")
-
-
-def _describe_others(inputs: InspectionInput, evidence: Evidence) -> Iterator[Finding]:
-    """Yield findings for the reports that do not decide a check, such as SBOMs and unsupported files."""
-    for report in evidence.reports:
-        details = [f"{report.file}: {report.text}"]
-        is_signed_provenance = report.topic is EvidenceKind.PROVENANCE and report.is_signed
-        if report.topic is EvidenceKind.OTHER:
-            message = "Evidence in an unsupported format, which was not evaluated"
-            yield unchecked("evidence", message, [report.file])
-        elif report.topic is EvidenceKind.SUMMARY and not report.passed:
-            message = f"Another check did not pass, according to {inputs.requester}"
-            yield warning("report-failed", message, details)
-        elif report.topic not in _CHECK_TEXTS and not is_signed_provenance:
-            yield claim("reports", f"Other evidence from {inputs.requester}", details)
 
 
 def _compare_tests(

@@ -8,7 +8,6 @@ from typing import Final
 from quorumseal.frozen import replace
 from signer_agent.inspection.evidence.attestations import list_attestations, read_attestation
 from signer_agent.inspection.evidence.checks import Artifacts, find_claims
-from signer_agent.inspection.evidence.format_detection import UNSUPPORTED_REPORT
 from signer_agent.inspection.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from signer_agent.inspection.evidence.junit import read_junit
 from signer_agent.inspection.evidence.report_model import Evidence, EvidenceKind, EvidenceReport
@@ -30,7 +29,7 @@ def write_claims(
 ) -> bytes:
     """Parse the evidence of a release and its baseline, and return the output of the sandboxed process."""
     evidence = read_evidence(files)
-    signed = {report.file for report in evidence.of_kind(EvidenceKind.PROVENANCE) if report.is_signed}
+    signed = {report.file for report in evidence.reports if report.is_signed_provenance}
     return write_answer(find_claims(inputs, evidence, read_evidence(earlier), artifacts), signed)
 
 
@@ -61,7 +60,7 @@ def read_file(data: bytes) -> list[EvidenceReport]:
     if beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe")):  # The last two are UTF-16 byte order marks.
         return [_limit(read_junit(data))]
     if not beginning.startswith(b"{"):
-        return [UNSUPPORTED_REPORT]
+        return [EvidenceReport(topic=EvidenceKind.OTHER)]
     documents = map(JsonNode, read_documents(data))
     attestations = (node for document in documents for node in list_attestations(document))
     reports = [_limit(read_attestation(node)) for node in islice(attestations, MAX_REPORTS)]
@@ -73,12 +72,7 @@ def read_file(data: bytes) -> list[EvidenceReport]:
 
 
 def _limit(report: EvidenceReport) -> EvidenceReport:
-    """Truncate the lists that are only displayed, and reject a report whose other lists are too long."""
+    """Truncate the details, which are only displayed, and reject a report that names too many files."""
     if len(report.about) > MAX_NAMES:
         raise UnreadableEvidenceError(f"the report names more than {MAX_NAMES} files")
-    return replace(
-        report,
-        details=report.details[:MAX_DETAILS],
-        severe=report.severe[:MAX_DETAILS],
-        vex_claims=report.vex_claims[:MAX_NAMES],
-    )
+    return replace(report, details=report.details[:MAX_DETAILS])

@@ -28,7 +28,7 @@ def read_junit(data: bytes) -> EvidenceReport:
     try:
         parser.Parse(data, True)
     except _NotATestReportError:
-        return EvidenceReport(topic=EvidenceKind.OTHER, text="XML that is not a test report")
+        return EvidenceReport(topic=EvidenceKind.OTHER)
     except (expat.ExpatError, LookupError, ValueError) as error:  # A bad encoding raises the last two.
         raise UnreadableEvidenceError(f"the XML is malformed: {error}") from None
     return tests.report()

@@ -25,7 +25,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.inspection.evidence.attestations import describe_ref, list_attestations, read_attestation
+from signer_agent.inspection.evidence.attestations import list_attestations, read_attestation
 from signer_agent.inspection.evidence.checks import Artifacts
 from signer_agent.inspection.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from signer_agent.inspection.evidence.report_model import EvidenceKind
@@ -81,7 +81,7 @@ class VerifiedProvenance(Frozen):
     def text(self) -> str:
         """A one-line description of the artifact's origin."""
         place = ", on a self-hosted runner" if self.builder == "self-hosted" else ""
-        return f"built from {self.repository} at {describe_ref(self.ref)} ({self.commit[:8]}){place}"
+        return f"built from {self.repository} at {_describe_ref(self.ref)} ({self.commit[:8]}){place}"
 
 
 def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tuple[VerifiedProvenance, ...]:
@@ -123,7 +123,7 @@ def select_builds(
     named = [build for build in builds if tag.fullmatch(build.ref) or not build.ref.startswith("refs/tags/")]
     if not named:
         raise ProvenanceError(
-            f"built from {describe_ref(builds[0].ref)}, but the requested version is {shell_quote(version)}"
+            f"built from {_describe_ref(builds[0].ref)}, but the requested version is {shell_quote(version)}"
         )
     if job is None:
         return tuple(named)
@@ -134,6 +134,14 @@ def select_builds(
         f"built from {shell_quote(named[0].repository)} at {named[0].commit[:12]}, "
         f"but the job's token names {shell_quote(job.repository)} at {job.commit[:12]}"
     )
+
+
+def _describe_ref(ref: str) -> str:
+    """Describe a Git ref as a tag or a branch, because a branch can be named like a release tag."""
+    for beginning, kind in (("refs/tags/", "tag"), ("refs/heads/", "branch")):
+        if ref.startswith(beginning):
+            return f"{kind} {ref.removeprefix(beginning)}"
+    return ref or "an unnamed version"
 
 
 def _unreadable(reason: str) -> UnverifiableError:
@@ -170,8 +178,8 @@ def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -
         raise ProvenanceError("built for a pull request, which anyone can open")
     if not _is_ref_named(build[_REF], ref or _ANY_TAG):
         raise ProvenanceError(
-            f"built from {describe_ref(build[_REF])}, but the policy only allows releases from "
-            f"{describe_ref(ref) if ref else 'tags'}"
+            f"built from {_describe_ref(build[_REF])}, but the policy only allows releases from "
+            f"{_describe_ref(ref) if ref else 'tags'}"
         )
     return VerifiedProvenance(
         about=about, repository=repository, ref=build[_REF], commit=build[_COMMIT], builder=build[_RUNNER]

@@ -18,33 +18,16 @@ class EvidenceKind(StrEnum):
     TESTS = "tests"
     VULNERABILITIES = "vulnerabilities"
     PROVENANCE = "provenance"
-    CONTENTS = "contents"
-    """A list of the packages in an artifact: a software bill of materials (SBOM) or a lock file."""
-    EXCUSES = "excuses"
-    """A VEX document, which declares that certain vulnerabilities do not affect the product."""
-    FINDINGS = "findings"
-    """The results of a static analysis."""
-    SUMMARY = "summary"
-    """The result of other checks, such as the verdict of a policy engine."""
     OTHER = "other"
-    """A file in an unsupported format."""
-
-
-class Vulnerability(Frozen):
-    """A vulnerability of high or critical severity, or a VEX statement that declares one harmless."""
-
-    names: frozenset[str]
-    """All names of the same vulnerability, such as its CVE and GHSA numbers."""
-    text: str
-    """The affected package and the severity or, for a VEX statement, the justification."""
+    """A file that is not interpreted, such as a software bill of materials (SBOM)."""
 
 
 class EvidenceReport(Frozen):
     """A summary of one report. The strings come from the evidence and must be shown as untrusted text."""
 
     topic: EvidenceKind
-    text: str
-    """A one-line summary for approvers."""
+    text: str = ""
+    """A one-line summary of a test report or a scan."""
     passed: bool | None = None
     """Whether the report passes when considered alone, or None if it is inconclusive."""
     count: int = 0
@@ -54,15 +37,15 @@ class EvidenceReport(Frozen):
     made_at: datetime | None = None
     """When the tests ran or, for a scan, when its vulnerability database was built."""
     details: tuple[str, ...] = ()
-    """Additional lines, such as the names of failed tests."""
-    severe: tuple[Vulnerability, ...] = ()
-    """The high and critical vulnerabilities, including those that the scanner was configured to ignore."""
-    vex_claims: tuple[Vulnerability, ...] = ()
-    """The vulnerabilities that the file declares harmless or fixed in this product."""
+    """The failed tests or the severe vulnerabilities, including those that a scanner was told to ignore."""
     is_signed: bool = False
     """Whether the file has a signature. The signature has not been verified at this point."""
     file: str = ""
     """The name of the evidence file, which can contain several reports."""
+
+    @property
+    def is_signed_provenance(self) -> bool:
+        return self.topic is EvidenceKind.PROVENANCE and self.is_signed
 
 
 class Evidence(Frozen):

@@ -49,30 +49,15 @@ def evidence() -> Iterator[bytes]:
     )
     yield b'<testsuite><testcase name="a"><failure/></testcase></testsuite>'
     yield b'<testsuite><testcase name="a"><system-out/></testcase></testsuite>'
-    rule = {"id": "CVE-1", "properties": {"security-severity": "9.8"}}
-    result = {"ruleId": "CVE-1", "level": "error", "message": {"text": "a"}}
-    excuse = {"vulnerability": {"name": "CVE-1"}, "status": "not_affected", "products": [{"@id": "a"}]}
-    listed = {"type": "library", "name": "qs", "version": "1", "components": [{"type": "library"}]}
     documents = [
         reports.GRYPE | {"matches": [reports.match("CVE-1", "Critical")], "ignoredMatches": []},
         reports.TRIVY | {"Results": [{"Vulnerabilities": [reports.trivy_finding("CVE-1", "HIGH")]}]},
-        {
-            "version": "2.1.0",
-            "runs": [{"tool": {"driver": {"name": "a", "rules": [rule]}}, "results": [result]}],
-        },
-        {"@context": "https://openvex.dev/ns/v0.2.0", "author": "rita", "statements": [excuse]},
-        {"bomFormat": "CycloneDX", "components": [listed], "vulnerabilities": [{"id": "a", "ratings": [{}]}]},
-        {"spdxVersion": "SPDX-2.3", "packages": [{"name": "qs", "versionInfo": "1"}]},
-        {"lockfileVersion": 3, "packages": {"node_modules/qs": {"version": "1", "hasInstallScript": True}}},
         {"schemaVersion": 2, "layers": [{"digest": "a"}]},
     ]
     yield from (json.dumps(document, separators=(",", ":")).encode() for document in documents)
     for kind, predicate in {
         "https://slsa.dev/provenance/v1": reports.PROVENANCE,
-        "https://slsa.dev/provenance/v0.2": reports.OLD_PROVENANCE,
-        "https://slsa.dev/verification_summary/v1": {"verificationResult": "PASSED", "verifier": {"id": "a"}},
         "https://cosign.sigstore.dev/attestation/vuln/v1": {"scanner": {"result": reports.GRYPE}},
-        reports.TEST_RESULT: {"result": "PASSED", "passedTests": ["a"], "failedTests": []},
     }.items():
         statement = reports.statement(kind, predicate, reports.OURS)
         yield b"!" + json.dumps(statement, separators=(",", ":")).encode()

@@ -51,7 +51,7 @@ def _search_directory(data: bytes) -> None:
 def _download(data: bytes) -> None:
     """Download from the input's URL, with responses from servers that are all in the signer's network."""
     address, _, answers = data.partition(NEXT)
-    with TemporaryDirectory() as directory, listening(answers) as calls:
+    with listening(answers) as calls:
         connect = HttpClient.open_socket
 
         def open_socket(

@@ -34,19 +34,10 @@ def statement(kind: str, predicate: object, *digests: str) -> dict[str, object]:
     }
 
 
-TEST_RESULT = "https://in-toto.io/attestation/test-result/v0.1"
 PROVENANCE = {
     "buildDefinition": {
         "externalParameters": {"workflow": {"repository": "https://github.com/a/b", "ref": "refs/tags/v1"}},
         "resolvedDependencies": [{"digest": {"gitCommit": "08b84b52d4"}}],
-    }
-}
-OLD_PROVENANCE = {
-    "invocation": {
-        "configSource": {
-            "uri": "git+https://github.com/a/b@refs/heads/main",
-            "digest": {"sha1": "08b84b52d4"},
-        }
     }
 }
 

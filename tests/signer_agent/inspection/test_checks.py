@@ -12,7 +12,6 @@ from signer_agent.inspection.evidence.report_model import (
     Evidence,
     EvidenceKind,
     EvidenceReport,
-    Vulnerability,
 )
 
 NOW = datetime(2026, 12, 24, 9, tzinfo=UTC)
@@ -31,15 +30,8 @@ SCAN = EvidenceReport(
     made_at=NOW - timedelta(days=2),
 )
 CLEAN = replace(SCAN, text="none known", count=0)
-PACKAGES = EvidenceReport(topic=EvidenceKind.CONTENTS, text="12 packages inside", count=12)
-HOLE = Vulnerability(names=frozenset({"CVE-1", "GHSA-1"}), text="CVE-1 in qs, high")
-SEVERE = replace(SCAN, text="1 high", passed=False, severe=(HOLE,))
-EXCUSE = EvidenceReport(
-    topic=EvidenceKind.EXCUSES,
-    text="carol excuses 1 of 1",
-    vex_claims=(Vulnerability(names=frozenset({"CVE-1"}), text="carol excuses CVE-1"),),
-)
-FINDINGS = EvidenceReport(topic=EvidenceKind.FINDINGS, text="ruff: 3 findings", passed=False, count=3)
+SEVERE = replace(SCAN, text="1 high", passed=False, details=("CVE-1 in qs, high",))
+SBOM = EvidenceReport(topic=EvidenceKind.OTHER)
 
 
 def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ...] = ()) -> CheckResult:
@@ -51,18 +43,17 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
         ),
     )
     artifacts = {"widget.tgz": frozenset({OURS, NPM})} | {name: frozenset({name}) for name in others}
-    return evaluate_check(check, evidence, artifacts, requester="rita", at=NOW)
+    return evaluate_check(EvidenceKind(check), evidence, artifacts, at=NOW)
 
 
 @pytest.mark.parametrize(
     ("why", "check", "reports", "outcome", "said"),
     [
         ("tests passed", "tests", [TESTS], PASS, "40 tests ran, 0 failed"),
-        ("some time ago", "tests", [replace(TESTS, made_at=NOW - timedelta(days=8))], PASS, "on 2026-12-16"),
-        ("today", "tests", [replace(TESTS, made_at=NOW)], PASS, "0 failed"),
+        ("some time ago", "tests", [replace(TESTS, made_at=NOW - timedelta(days=8))], PASS, "0 failed"),
         ("a test failed", "tests", [FAILED], FAIL, "3 tests ran, 1 failed"),
         ("the worst counts", "tests", [TESTS, FAILED], FAIL, "3 tests ran, 1 failed"),
-        ("no report", "tests", [SCAN], UNKNOWN, "no test report is attached"),
+        ("no report", "tests", [SCAN], UNKNOWN, "no report is attached"),
         ("about these bytes", "tests", [replace(TESTS, about=frozenset({OURS}))], PASS, "40 tests"),
         ("npm's SHA-512", "tests", [replace(TESTS, about=frozenset({NPM}))], PASS, "40 tests"),
         ("many files, ours too", "tests", [replace(TESTS, about=frozenset({OURS, OTHER}))], PASS, "40 tests"),
@@ -79,7 +70,7 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
         ("one is withheld", "tests", [TESTS, "withheld"], UNKNOWN, "1.json: withheld"),
         ("one fails, one is withheld", "tests", [FAILED, "withheld"], FAIL, "3 tests ran, 1 failed"),
         ("fresh scan", HOLES, [SCAN], PASS, "1 medium"),
-        ("no scan", HOLES, [TESTS, PACKAGES], UNKNOWN, "no vulnerability scan is attached"),
+        ("no scan", HOLES, [TESTS, SBOM], UNKNOWN, "no report is attached"),
         ("high", HOLES, [SCAN, SEVERE], FAIL, "1 high"),
         ("a week old", HOLES, [replace(SCAN, made_at=NOW - timedelta(days=7))], PASS, "1 medium"),
         ("older", HOLES, [replace(SCAN, made_at=NOW - timedelta(days=8))], FAIL, "2026-12-16"),
@@ -93,24 +84,8 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
             "no valid database date",
         ),
         ("it looked at nothing", HOLES, [CLEAN], UNKNOWN, "nothing shows that any package"),
-        ("at an empty list", HOLES, [CLEAN, replace(PACKAGES, count=0)], UNKNOWN, "nothing shows"),
-        ("at packages", HOLES, [CLEAN, PACKAGES], PASS, "none known"),
-        (
-            "at the packages of another file",
-            HOLES,
-            [CLEAN, replace(PACKAGES, about=frozenset({OTHER}))],
-            UNKNOWN,
-            "nothing shows",
-        ),
-        (
-            "at those of one platform",
-            HOLES,
-            [replace(CLEAN, about=frozenset({OURS, OTHER})), replace(PACKAGES, about=frozenset({OTHER}))],
-            PASS,
-            "none known",
-        ),
-        ("static analysis alone", HOLES, [FINDINGS], UNKNOWN, "no vulnerability scan is attached"),
-        ("it found a hole", HOLES, [SCAN, replace(FINDINGS, severe=(HOLE,))], FAIL, "ruff"),
+        ("another file lists packages", HOLES, [CLEAN, SBOM], UNKNOWN, "nothing shows"),
+        ("at packages", HOLES, [replace(CLEAN, count=12)], PASS, "none known"),
     ],
 )
 def test_a_check_passes_only_if_an_evidence_report_supports_it(
@@ -125,16 +100,6 @@ def test_an_artifact_without_a_report_is_named() -> None:
     about_ours = replace(TESTS, about=frozenset({OURS}))
     assert outcome_of("tests", about_ours, others=("b.tgz",)).text == "no report covers b.tgz"
     assert outcome_of("tests", about_ours, TESTS, others=("b.tgz",)).outcome is PASS
-
-
-def test_a_requesters_vex_claim_is_shown_but_does_not_pass_the_vulnerability_check() -> None:
-    excused = outcome_of("vulnerabilities", SEVERE, EXCUSE)
-    assert excused.outcome is FAIL
-    assert excused.details == ("CVE-1 in qs, high", "according to rita's evidence, carol excuses CVE-1")
-    other = replace(
-        EXCUSE, vex_claims=(Vulnerability(names=frozenset({"CVE-2"}), text="carol excuses CVE-2"),)
-    )
-    assert outcome_of("vulnerabilities", SEVERE, other).details == ("CVE-1 in qs, high",)
 
 
 def test_many_reports_are_summarized_in_one_line() -> None:

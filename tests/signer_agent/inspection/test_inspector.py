@@ -2,6 +2,7 @@
 """From files to findings: no all-clear, no calm without a baseline, and no proof by the requester's word."""
 
 import bz2
+import json
 import lzma
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from signer_agent.inspection.inspector_runner import Baseline, LocalFile, inspec
 from tests.harness.documents import ARTIFACT, START, names, subject
 from tests.signer_agent.inspection.archives import deb, entry, image, tar, tgz, zipped, zstd
 from tests.signer_agent.inspection.releases import junit, package
-from tests.signer_agent.inspection.sample_reports import DIGEST, GITHUB, SOURCE
+from tests.signer_agent.inspection.sample_reports import DIGEST, GITHUB, GRYPE, SOURCE, statement
 from tests.signer_agent.inspection.samples import codes_of, local, sample
 from tests.signer_agent.service.harness import approves
 
@@ -169,3 +170,26 @@ def test_the_inspector_process_reads_every_format_despite_hostile_text_and_flood
     ]
     assert len(warnings[0].details) == 10
     assert found.checks == names("tests")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "document",
+    [
+        {"bomFormat": "CycloneDX", "components": [{"type": "library"}], "vulnerabilities": [{"id": "CVE-1"}]},
+        {"spdxVersion": "SPDX-2.3", "packages": [{}]},
+        {"version": "2.1.0", "runs": []},
+        {"@context": "https://openvex.dev/ns/v0.2.0", "statements": []},
+        statement("https://slsa.dev/provenance/v1", {}),
+    ],
+    ids=["CycloneDX", "SPDX", "SARIF", "VEX", "unsigned provenance"],
+)
+def test_other_evidence_is_listed_without_a_warning_and_cannot_make_an_empty_scan_pass(
+    tmp_path: Path, document: object
+) -> None:
+    other = local(tmp_path, "other.json", json.dumps(document).encode())
+    findings = {finding.code: finding for finding in examine(sample(evidence=(other,))).findings}
+    assert (findings["evidence"].details, findings["evidence"].is_warning) == (("other.json",), False)
+    empty = GRYPE | {"descriptor": {"db": {"built": START.isoformat()}}}
+    scan = local(tmp_path, "scan.json", json.dumps(empty).encode())
+    assert codes_of(sample(evidence=(other, scan))) == {"vulnerabilities-unknown"}
