@@ -263,17 +263,19 @@ def python_diff(directory: Path, in_source: dict[str, str], in_wheel: dict[str, 
     return read_release(inputs, until=time.monotonic() + 300)
 
 
-def test_identical_changes_are_merged_and_code_comes_before_tests_and_metadata(tmp_path: Path) -> None:
+def test_identical_changes_are_shown_once_and_code_comes_before_tests_and_metadata(tmp_path: Path) -> None:
     code = {"widget/a.py": "b\n"}
     change = python_diff(tmp_path, {**code, "tests/test_a.py": "test\n"}, code)
-    assert [(file.name, *file.other_names) for file in change.files if not file.warnings] == [
-        ("widget-1.1.tar.gz: widget/a.py", "widget-1.1.whl: widget/a.py"),
-        ("widget-1.1.tar.gz: pyproject.toml",),
-        ("widget-1.1.tar.gz: tests/test_a.py",),
-        ("widget-1.1.tar.gz: PKG-INFO", "widget-1.1.whl: widget.dist-info/METADATA"),
+    assert [(file.name, file.same_as) for file in change.files if not file.warnings] == [
+        ("widget-1.1.tar.gz: widget/a.py", None),
+        ("widget-1.1.tar.gz: pyproject.toml", None),
+        ("widget-1.1.tar.gz: tests/test_a.py", None),
+        ("widget-1.1.whl: widget/a.py", "widget-1.1.tar.gz: widget/a.py"),
+        ("widget-1.1.tar.gz: PKG-INFO", None),
+        ("widget-1.1.whl: widget.dist-info/METADATA", "widget-1.1.tar.gz: PKG-INFO"),
     ]
     text = draw_terminal_diff(change, OutputStyle())
-    assert "The identical change is also in widget-1.1.whl: widget/a.py" in text
+    assert "The same lines are shown under widget-1.1.tar.gz: widget/a.py" in text
 
 
 @pytest.mark.parametrize("in_source", ["a\n", "b\n"], ids=["unchanged", "changed harmlessly"])
@@ -282,7 +284,7 @@ def test_a_change_to_only_the_wheels_copy_of_a_file_is_shown_by_itself(
 ) -> None:
     change = python_diff(tmp_path, {"widget/a.py": in_source}, {"widget/a.py": "steal()\n"})
     (file,) = (file for file in change.files if file.name == "widget-1.1.whl: widget/a.py")
-    assert (file.other_names, [line.text for line in file.lines]) == ((), ["a\n", "steal()\n"])
+    assert (file.same_as, [line.text for line in file.lines]) == (None, ["a\n", "steal()\n"])
 
 
 @pytest.mark.parametrize(
@@ -294,11 +296,11 @@ def test_a_change_to_only_the_wheels_copy_of_a_file_is_shown_by_itself(
         pytest.param(b"", entry("w/b", b"2\n"), id="new file"),
     ],
 )
-def test_changes_that_differ_in_their_old_bytes_or_modes_are_not_merged(
+def test_changes_that_differ_in_their_old_bytes_or_modes_are_both_listed(
     tmp_path: Path, old: bytes, new: bytes
 ) -> None:
     change = change_of(tmp_path, tar(entry("w/a", b"1\n"), old), tar(entry("w/a", b"2\n"), new), ".tar")
-    assert {file.name for file in change.files if not file.other_names} >= {"a", "b"}
+    assert {file.name for file in change.files} >= {"a", "b"}
 
 
 def test_padding_does_not_push_metadata_out_of_the_diff(

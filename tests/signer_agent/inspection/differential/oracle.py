@@ -91,12 +91,7 @@ def list_discrepancies(
 ) -> Iterator[str]:
     """Yield everything that the installer did, and that the approver could not have known."""
     listed = {_find_destination(kind, name): file for name, file in inventory.files.items()}
-    shown = {
-        _find_destination(kind, name): file
-        for file in change.files
-        for name in (file.name, *file.other_names)
-        if file.change != "removed"
-    }
+    shown = {_find_destination(kind, file.name): file for file in change.files if file.change != "removed"}
     removed = {_find_destination(kind, file.name) for file in change.files if file.change == "removed"}
     for name, entry in after.items():
         file, previous = listed.get(name), before.get(name)
