@@ -36,20 +36,23 @@ def read_attestation(document: JsonNode) -> EvidenceReport:
     wraps.
     """
     if "messageSignature" in document:
-        return EvidenceReport(topic=EvidenceKind.PROVENANCE, is_signed=True)
+        return EvidenceReport(topic=EvidenceKind.PROVENANCE)
     envelope = document.part("dsseEnvelope") if "dsseEnvelope" in document else document
     if envelope.begins("payloadType", _STATEMENT_TYPE):
         try:
             (statement,) = read_documents(b64decode(envelope.text("payload"), validate=True))
         except ValueError:
             raise UnreadableEvidenceError("the signed payload is not one base64-encoded statement") from None
-        return replace(_read_statement(JsonNode(statement)), is_signed=True)
-    return _read_statement(document) if document.begins("_type", _STATEMENT) else read_scan(document)
+        return read_statement(JsonNode(statement), is_signed=True)
+    return read_statement(document, is_signed=False)
 
 
-def _read_statement(statement: JsonNode) -> EvidenceReport:
+def read_statement(statement: JsonNode, *, is_signed: bool) -> EvidenceReport:
+    """Return the report in a document that may be an in-toto statement. Unsigned provenance is not read."""
+    if not statement.begins("_type", _STATEMENT):
+        return read_scan(statement)
     kind, predicate = statement.text("predicateType"), statement.part("predicate")
-    if kind.startswith("https://slsa.dev/provenance/"):
+    if is_signed and kind.startswith("https://slsa.dev/provenance/"):
         report = EvidenceReport(topic=EvidenceKind.PROVENANCE)
     else:
         scanned = predicate.part("scanner")  # cosign wraps the scanner's report in a format of its own.

@@ -17,18 +17,12 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.record.finding_types import Finding, claim, unchecked, warning
-from signer_agent.inspection.evidence.report_model import (
-    OTHER_DIGEST,
-    Evidence,
-    EvidenceKind,
-    EvidenceReport,
-)
+from signer_agent.inspection.evidence.report_model import Evidence, EvidenceKind, EvidenceReport
 from signer_agent.inspection.inspector_runner import Baseline, InspectionInput
 
 MAX_SCAN_AGE: Final = timedelta(days=7)
 _MAX_CLOCK_DIFFERENCE: Final = timedelta(days=1)
 _MAX_DETAILS: Final = 20
-_MAX_TEXTS: Final = 3
 
 Artifacts = Mapping[str, frozenset[str]]
 """Maps each artifact's name to the digests by which a report may identify it: SHA-256, or SHA-512 for npm."""
@@ -70,12 +64,8 @@ def count_tests(evidence: Evidence) -> int:
 def _evaluate_report(report: EvidenceReport, artifacts: Artifacts, at: datetime) -> CheckResult:
     outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
     text = report.text
-    is_ours = not report.about or any(report.about & digests for digests in artifacts.values())
-    if not is_ours and OTHER_DIGEST in report.about:
-        outcome = CheckOutcome.FAIL if outcome is CheckOutcome.FAIL else CheckOutcome.UNKNOWN
-        text = f"the report does not identify its subject by SHA-256 or SHA-512: {text}"
-    elif not is_ours:
-        outcome, text = CheckOutcome.FAIL, f"the report is about a file that is not in this release: {text}"
+    if report.about and not any(report.about & digests for digests in artifacts.values()):
+        outcome, text = CheckOutcome.FAIL, f"the report names no file of this release by its hash: {text}"
     elif report.topic is EvidenceKind.VULNERABILITIES and report.passed:
         outcome, caveat = _assess_scan_quality(report, at)
         text += caveat
@@ -108,14 +98,12 @@ def _list_gaps(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[
 
 
 def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:
+    """Return the worst result, with the other results that have the same outcome among its details."""
     order = list(CheckOutcome)
     worst, *others = sorted(results, key=lambda result: order.index(result.outcome))
-    same = [check_result for check_result in others if check_result.outcome is worst.outcome]
-    text = "; ".join(check_result.text for check_result in (worst, *same[: _MAX_TEXTS - 1]))
-    if len(same) >= _MAX_TEXTS:
-        text += f"; and {len(same) - _MAX_TEXTS + 1} more"
-    details = [detail for check_result in (worst, *same) for detail in check_result.details]
-    return replace(worst, text=text, details=tuple(details[:_MAX_DETAILS]))
+    same = [result for result in others if result.outcome is worst.outcome]
+    details = [*worst.details, *(line for result in same for line in (result.text, *result.details))]
+    return replace(worst, details=tuple(details[:_MAX_DETAILS]))
 
 
 _MIN_TEST_RATIO: Final = 0.75
@@ -140,9 +128,8 @@ def find_claims(
     if unread := evidence.unread:
         yield warning("evidence-unreadable", "Unreadable evidence, which could contain a failure", unread)
     yield from _evaluate_checks(inputs, evidence, earlier, artifacts)
-    for report in evidence.reports:
-        if report.topic not in _CHECK_TEXTS and not report.is_signed_provenance:
-            yield unchecked("evidence", "Evidence that was not interpreted", [report.file])
+    for report in evidence.of_kind(EvidenceKind.OTHER):
+        yield unchecked("evidence", "Evidence that was not interpreted", [report.file])
     if inputs.baseline is not None:
         yield from _compare_tests(inputs, inputs.baseline, evidence, earlier)
 
@@ -164,7 +151,9 @@ def _evaluate_checks(
         elif check in inputs.checks or check in before:
             yield warning(f"{check}-missing", f"No {report} is attached")
     if EvidenceKind.PROVENANCE in before - present:
-        yield warning("provenance-missing", "No build provenance is attached, unlike in the previous release")
+        yield warning(
+            "provenance-missing", "No signed provenance is attached, unlike in the previous release"
+        )
 
 
 def _compare_tests(

@@ -29,7 +29,7 @@ def write_claims(
 ) -> bytes:
     """Parse the evidence of a release and its baseline, and return the output of the sandboxed process."""
     evidence = read_evidence(files)
-    signed = {report.file for report in evidence.reports if report.is_signed_provenance}
+    signed = {report.file for report in evidence.of_kind(EvidenceKind.PROVENANCE)}
     return write_answer(find_claims(inputs, evidence, read_evidence(earlier), artifacts), signed)
 
 

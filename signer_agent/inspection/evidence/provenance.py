@@ -25,7 +25,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.record.finding_types import Finding, critical, unchecked, warning
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.untrusted_text import shell_quote
-from signer_agent.inspection.evidence.attestations import list_attestations, read_attestation
+from signer_agent.inspection.evidence.attestations import list_attestations, read_statement
 from signer_agent.inspection.evidence.checks import Artifacts
 from signer_agent.inspection.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from signer_agent.inspection.evidence.report_model import EvidenceKind
@@ -211,7 +211,7 @@ def _verify_signature(
         bundle = Bundle.from_json(json.dumps(attestation.fields))
         _, payload = _load_verifier().verify_dsse(bundle, OIDCIssuerV2(issuer))
         (statement,) = read_documents(payload)
-        report = read_attestation(JsonNode(statement))
+        report = read_statement(JsonNode(statement), is_signed=True)
         if report.topic is not EvidenceKind.PROVENANCE:
             raise _unreadable("the attestation does not describe a build")
         return bundle, digests & report.about

@@ -18,6 +18,7 @@ class EvidenceKind(StrEnum):
     TESTS = "tests"
     VULNERABILITIES = "vulnerabilities"
     PROVENANCE = "provenance"
+    """Provenance with a signature, which has not been verified at this point."""
     OTHER = "other"
     """A file that is not interpreted, such as a software bill of materials (SBOM)."""
 
@@ -38,14 +39,8 @@ class EvidenceReport(Frozen):
     """When the tests ran or, for a scan, when its vulnerability database was built."""
     details: tuple[str, ...] = ()
     """The failed tests or the severe vulnerabilities, including those that a scanner was told to ignore."""
-    is_signed: bool = False
-    """Whether the file has a signature. The signature has not been verified at this point."""
     file: str = ""
     """The name of the evidence file, which can contain several reports."""
-
-    @property
-    def is_signed_provenance(self) -> bool:
-        return self.topic is EvidenceKind.PROVENANCE and self.is_signed
 
 
 class Evidence(Frozen):

@@ -57,13 +57,13 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
         ("about these bytes", "tests", [replace(TESTS, about=frozenset({OURS}))], PASS, "40 tests"),
         ("npm's SHA-512", "tests", [replace(TESTS, about=frozenset({NPM}))], PASS, "40 tests"),
         ("many files, ours too", "tests", [replace(TESTS, about=frozenset({OURS, OTHER}))], PASS, "40 tests"),
-        ("another file", "tests", [replace(TESTS, about=frozenset({OTHER}))], FAIL, "not in this release"),
+        ("another file", "tests", [replace(TESTS, about=frozenset({OTHER}))], FAIL, "names no file of"),
         (
             "SHA-1",
             "tests",
             [replace(TESTS, about=frozenset({OTHER_DIGEST}))],
-            UNKNOWN,
-            "does not identify its subject by SHA-256",
+            FAIL,
+            "names no file of this release by its hash",
         ),
         ("SHA-1, failed", "tests", [replace(FAILED, about=frozenset({OTHER_DIGEST}))], FAIL, "1 failed"),
         ("it decides nothing", "tests", [replace(TESTS, passed=None)], UNKNOWN, "40 tests"),
@@ -102,10 +102,10 @@ def test_an_artifact_without_a_report_is_named() -> None:
     assert outcome_of("tests", about_ours, TESTS, others=("b.tgz",)).outcome is PASS
 
 
-def test_many_reports_are_summarized_in_one_line() -> None:
+def test_many_reports_are_summarized_in_a_limited_number_of_lines() -> None:
     reports = [replace(FAILED, details=("test",) * 9) for _ in range(5)]
     result = outcome_of("tests", *reports)
-    assert result.text == "; ".join([FAILED.text] * 3) + "; and 2 more"
+    assert result.text == result.details[9] == FAILED.text
     assert len(result.details) == 20
 
 

@@ -61,7 +61,7 @@ def read(document: object) -> EvidenceReport:
         (TRIVY, SCAN, True, "no known vulnerabilities"),
         (TRIVY | {"Results": [{"Vulnerabilities": [trivy_finding("CVE-1", "HIGH")]}]}, SCAN, False, "1 high"),
         (signed(statement("https://slsa.dev/provenance/v1", PROVENANCE)), BUILD, None, ""),
-        (statement("https://slsa.dev/provenance/v0.2", None), BUILD, None, ""),
+        (statement("https://slsa.dev/provenance/v0.2", None), EvidenceKind.OTHER, None, ""),
         ({"messageSignature": {}}, BUILD, None, ""),
         (
             statement("https://cosign.sigstore.dev/attestation/vuln/v1", {"scanner": {"result": GRYPE}}),
@@ -258,7 +258,6 @@ def test_attestation_subjects_take_precedence_over_the_digest_inside_the_report(
     inner = GRYPE | {"source": {"type": "image", "target": target}}
     report = read(signed(statement("https://anchore.com/grype", inner, OURS)))
     assert report.about == {f"sha256:{OURS}"}
-    assert report.is_signed
 
 
 @pytest.mark.parametrize(
