@@ -54,7 +54,6 @@ def is_confirmed(
     verb: str,
     *,
     word: str = "yes",
-    otherwise: str = "cancel",
     show_diff: Callable[[], None] | None = None,
     shows: str = _DIFF,
 ) -> bool:
@@ -65,12 +64,11 @@ def is_confirmed(
     Args:
         verb: What "yes" does, worded to complete ``Type "yes" to ...``.
         word: What the user must type instead of "yes", for a risk that should not be accepted out of habit.
-        otherwise: What declining does, worded to complete ``press Enter to ...``.
         show_diff: Displays the diff. If it is given, the prompt also offers "d".
         shows: What ``show_diff`` displays, worded to complete ``"d" to view ...``.
     """
     diff_choice = f'"d" to view {shows}, ' if show_diff else ""
-    prompt = f'Type "{word}" to {verb}, {diff_choice}or press Enter to {otherwise}: '
+    prompt = f'Type "{word}" to {verb}, {diff_choice}or press Enter to cancel: '
     while (answer := ask(prompt).lower()) not in (word, "no", "n", ""):
         if answer == "d" and show_diff:
             show_diff()
