@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy check' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --download --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --source --status --successor --ticket --timeout --to --token-file --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --token-file --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -93,13 +93,12 @@ complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_
 complete -c quorumseal -n '_shtab_quorumseal_using request' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l image -x -d 'include a container image that you have already pushed'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l evidence -xka "(__fish_complete_path (commandline -ct))" -d 'attach a file as evidence, such as a test report'
-complete -c quorumseal -n '_shtab_quorumseal_using request' -l download -x -d 'a base URL where approvers can download the files'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l no-upload -d 'do not upload the files to the coordinator'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l waive -x -d 'request approval without this required check'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l lift -d 'lift the revocations and holds that apply to this release'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l for -x -d 'as a machine signer, act for NAME'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l reapprove -d 'repeat all interrupted requests and invalidated releases'
-complete -c quorumseal -n '_shtab_quorumseal_using request' -l as-job -x -d 'in CI, send the request to ADDRESS with the job'"'"'s OIDC token. A job can add only --evidence, --ticket, --download, or --no-upload, so it always gets the policy'"'"'s deadline'
+complete -c quorumseal -n '_shtab_quorumseal_using request' -l as-job -x -d 'in CI, send the request to ADDRESS with the job'"'"'s OIDC token. A job can add only --evidence, --ticket, or --no-upload, so it always gets the policy'"'"'s deadline'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l print-audience -d 'with --as-job, only print the audience that the job'"'"'s token needs'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l ticket -x -d 'a change ticket'"'"'s ID or URL'
 complete -c quorumseal -n '_shtab_quorumseal_using request' -l deadline -x -d 'how long approvers have to respond, such as 12h or 2d'
@@ -151,7 +150,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_
 complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -l image -x -d 'include a container image that you have already pushed'
 complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -l evidence -xka "(__fish_complete_path (commandline -ct))" -d 'attach a file as evidence, such as a test report'
-complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -l download -x -d 'a base URL where approvers can download the files'
 complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -l no-upload -d 'do not upload the files to the coordinator'
 complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -l waive -x -d 'request approval without this required check'
 complete -c quorumseal -n '_shtab_quorumseal_using break-glass' -l request -x -d 'act only on the request with this ID'
@@ -201,10 +199,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using list' -l out -xka "(__fish_co
 complete -c quorumseal -n '_shtab_quorumseal_using list' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a review -d 'Review a request without signing it'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -s h -l help -d 'show this help message and exit'
-complete -c quorumseal -n '_shtab_quorumseal_using review' -l download -d 'download missing files from the requester'"'"'s URL'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l diff -d 'view the diff in a pager'
-complete -c quorumseal -n '_shtab_quorumseal_using review' -l html -d 'write the diff to a private HTML file'
-complete -c quorumseal -n '_shtab_quorumseal_using review' -l source -xka "(__fish_complete_path (commandline -ct))" -d 'list content that is not in this Git repository or commit first'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l evidence-to -xka "(__fish_complete_path (commandline -ct))" -d 'save the requester'"'"'s evidence in a new directory'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l request -x -d 'act only on the request with this ID'
 complete -c quorumseal -n '_shtab_quorumseal_using review' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
@@ -214,7 +209,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using review' -l json -d 'print the
 complete -c quorumseal -n '_shtab_quorumseal_using review; and test $_shtab_quorumseal_npos -ge 1' -ka "(__fish_complete_path (commandline -ct))" -d 'your copies of the release files, or their directory'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a approve -d 'Review and approve a request'
 complete -c quorumseal -n '_shtab_quorumseal_using approve' -s h -l help -d 'show this help message and exit'
-complete -c quorumseal -n '_shtab_quorumseal_using approve' -l download -d 'download missing files from the requester'"'"'s URL'
 complete -c quorumseal -n '_shtab_quorumseal_using approve' -l reapprove -d 'approve all resumed requests and invalidated releases'
 complete -c quorumseal -n '_shtab_quorumseal_using approve' -l request -x -d 'act only on the request with this ID'
 complete -c quorumseal -n '_shtab_quorumseal_using approve' -l reason -x -d 'why you accept the warnings, or another comment'
@@ -532,8 +526,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using release-key accept' -l json -
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a compare -d 'Compare an artifact with an earlier version'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -l diff -d 'view the diff in a pager'
-complete -c quorumseal -n '_shtab_quorumseal_using compare' -l html -d 'write the diff to a private HTML file'
-complete -c quorumseal -n '_shtab_quorumseal_using compare' -l source -xka "(__fish_complete_path (commandline -ct))" -d 'list content that is not in this Git repository or commit first'
 complete -c quorumseal -n '_shtab_quorumseal_using compare' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'the earlier version; if omitted, all contents count as new'
 complete -c quorumseal -n '_shtab_quorumseal_using compare; and test $_shtab_quorumseal_npos -eq 1' -ka "(__fish_complete_path (commandline -ct))" -d 'the file to inspect'
