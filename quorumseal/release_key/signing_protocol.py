@@ -8,11 +8,11 @@ standard output.
 
 import os
 import selectors
+import signal
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from signal import SIGKILL
 from subprocess import PIPE, Popen, TimeoutExpired
 from tempfile import TemporaryFile
 from typing import Final, TypeVar
@@ -145,7 +145,7 @@ def _run(command: Sequence[str], request: bytes) -> tuple[int, bytes, bytes]:
                 if process.returncode is None:
                     # macOS raises PermissionError if only zombie processes are left in the group.
                     with suppress(ProcessLookupError, PermissionError):
-                        os.killpg(process.pid, SIGKILL)
+                        os.killpg(process.pid, signal.SIGKILL)
 
 
 def _read_output(process: Popen[bytes], *, until: float) -> tuple[int, bytes, bytes]:

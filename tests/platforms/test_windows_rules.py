@@ -2,6 +2,7 @@
 """Tests the Windows rules for names and quoting on any system. ``tests/windows`` uses real shells."""
 
 import re
+import subprocess
 import sys
 from pathlib import Path
 
@@ -9,7 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorumseal.cli.main import main
+from quorumseal.cli.command_table import COMMANDS
+from quorumseal.cli.main import _UNIX_ONLY_PACKAGES, main
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.platforms.programs import split_command
 from quorumseal.platforms.windows_quoting import quote_for_windows
@@ -25,6 +27,17 @@ SPECIAL_NAMES = [
     ["a.zip", "A.zip"],
     ["d", "D/a"],
 ]
+IMPORT_WITHOUT_UNIX = """
+import importlib, os, signal, sys
+from quorumseal.platforms import files, locks, unix_sandbox  # Windows uses other code instead of these.
+for module in "fcntl", "grp", "pty", "pwd", "resource", "termios", "tty":
+    sys.modules[module] = None
+for name in "SIGALRM", "SIGHUP", "SIGKILL", "SIGPIPE", "alarm", "pause", "setitimer":
+    delattr(signal, name)
+del os.killpg, os.getuid, os.geteuid, os.O_NOFOLLOW
+for module in sys.argv[1:]:
+    importlib.import_module(module)
+"""
 
 
 @pytest.fixture
@@ -98,3 +111,10 @@ def test_a_unix_only_command_fails_on_windows_and_writes_nothing(
     assert main(line.split()) == 2
     assert f'"quorumseal {line}" is not available on Windows' in capsys.readouterr().err
     assert [*tmp_path.iterdir()] == []
+
+
+@pytest.mark.slow
+def test_the_commands_for_windows_can_be_imported_without_the_names_that_only_unix_has() -> None:
+    modules = {command.module for command in COMMANDS.values()}
+    portable = sorted(module for module in modules if not module.startswith(_UNIX_ONLY_PACKAGES))
+    subprocess.run([sys.executable, "-c", IMPORT_WITHOUT_UNIX, *portable], check=True)
