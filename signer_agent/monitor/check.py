@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs one check of all locations, either alone or for an organization."""
+"""Runs one check of all locations in an organization's policy."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import Final
 
 from quorumseal.frozen import Frozen
@@ -66,11 +65,6 @@ class Monitor:
     def __init__(self, fetcher: Fetcher, ledger: Ledger) -> None:
         self.ledger, self._fetcher, self._releases = ledger, fetcher, ReleaseReader()
 
-    def check_alone(self, locations: Collection[str], shipped: ShippedList) -> Report:
-        """Compare locations with a list of acknowledged items, without any approvals."""
-        judges = [Judge(Location.parse(text), (), (), shipped) for text in sorted(locations)]
-        return self._report(judges, self._read(locations), [], shipped)
-
     def check(self, context: AgentContext) -> Report:
         """Compare the locations in the policy with the approvals in the log."""
         listings: dict[str, Listing] = {}
@@ -93,7 +87,10 @@ class Monitor:
                 revocations += active_revocations(target, state, history, at=at)
             is_by_tag = all(target.tags_start_requests for target in own)
             judges.append(Judge(Location.parse(text), releases, revocations, shipped or {}, is_by_tag))
-        return self._report(judges, listings, findings, shipped)
+        rows, location_findings = self._check_locations(judges, listings)
+        findings = list(dict.fromkeys(findings + location_findings))
+        findings.sort(key=lambda found: (found.severity.rank, found.is_removed))
+        return Report(locations=list(targets), rows=rows, findings=findings, shipped=shipped)
 
     def _read(self, locations: Collection[str]) -> dict[str, Listing]:
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
@@ -104,14 +101,10 @@ class Monitor:
         oldest_first = sorted(known, key=lambda seen: seen.since)
         return read_location(location, self._fetcher, [seen.item.name for seen in oldest_first])
 
-    def _report(
-        self,
-        judges: list[Judge],
-        listings: dict[str, Listing],
-        findings: list[Finding],
-        shipped: ShippedList | None,
-    ) -> Report:
-        rows, locations = list[Row](), [judge.location.text for judge in judges]
+    def _check_locations(
+        self, judges: list[Judge], listings: dict[str, Listing]
+    ) -> tuple[list[Row], list[Finding]]:
+        rows, findings = list[Row](), list[Finding]()
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
             checks = [pool.submit(self._check_location, own, listings[own.location.text]) for own in judges]
         for judge, check in zip(judges, checks, strict=True):
@@ -121,8 +114,7 @@ class Monitor:
                 own_rows, own_findings = [], [_unreadable(judge.location, describe_error(error))]
             rows += own_rows
             findings += own_findings
-        findings = sorted(dict.fromkeys(findings), key=lambda found: (found.severity.rank, found.is_removed))
-        return Report(locations=locations, rows=rows, findings=findings, shipped=shipped)
+        return rows, findings
 
     def _check_location(self, judge: Judge, listing: Listing) -> tuple[list[Row], list[Finding]]:
         """Add a listing to the earlier sightings, download what is needed, judge each item, and save it."""
@@ -174,9 +166,7 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
             )
 
 
-def open_monitor(context: AgentContext, token_files: Mapping[str, Path]) -> Monitor:
-    """Create the monitor for an agent, with its settings and any additional token files."""
-    fetcher = Fetcher(
-        context.allowed_registries, {**read_monitor_settings(context).token_files, **token_files}
-    )
+def open_monitor(context: AgentContext) -> Monitor:
+    """Create the monitor for an agent, with its settings."""
+    fetcher = Fetcher(context.allowed_registries, read_monitor_settings(context).token_files)
     return Monitor(fetcher, Ledger(context.directory / "monitor.sqlite"))

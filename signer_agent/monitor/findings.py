@@ -56,7 +56,7 @@ class Status(StrEnum):
 
 
 class Row(Frozen, kw_only=False):
-    """An item and the conclusion about it, which is one row of the auditor's table."""
+    """An item and the conclusion about it."""
 
     location: Location
     seen: Sighting

@@ -46,7 +46,7 @@ class Watcher:
     """Checks the policy's targets at an interval, and tells the terminal and each channel what it finds."""
 
     def __init__(self, context: AgentContext) -> None:
-        self._context, self._monitor = context, open_monitor(context, {})
+        self._context, self._monitor = context, open_monitor(context)
         self._settings = read_monitor_settings(context)
         self._channels: dict[str, Channel | None] = {"": None}
         """The channels by name. The one without a name is the terminal."""

@@ -146,17 +146,11 @@ def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
 
 @pytest.mark.deep("guides")
 def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(team: ProcessOrg) -> None:
-    guide, owner = Guide("how-to/monitor.md", team.create_organization()), team.computer("owner")
-    with running_verdaccio(team.computer("npm")) as npm, running_pypiserver(team.computer("index")) as index:
-        npm.log_in(owner)
+    guide = Guide("how-to/monitor.md", team.create_organization())
+    with running_pypiserver(team.computer("index")) as index:
         guide.values["https://pypi.acme.example"] = index.url
         for version in ("1.0.0", "1.1.0"):
-            shell(owner, f"npm publish {build_tarball(owner, version)}")
             build_wheel(index.packages, version)
-        team.environment["npm_config_registry"] = npm.url
-        guide.run("owner", "quorumseal monitor npm:")
-        guide.run("owner", "quorumseal monitor --shipped")
-
         change_policy(team, guide.block("toml").replace("https://pypi.acme.example", index.url))
         (invitation,) = re.findall(r"\S+@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))
         guide.run("monitor", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
@@ -180,5 +174,5 @@ def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(te
         shutil.copy(wheel, index.packages)
         build_wheel(index.packages, "1.2.1")
         guide.run("monitor", "quorumseal monitor", exit_code=3)
-        guide.run("monitor", "quorumseal monitor --csv", exit_code=3)
+        guide.run("monitor", "quorumseal monitor --json", exit_code=3)
     guide.check_all_ran()

@@ -277,7 +277,7 @@ class MonitorHarness:
         """Let a minute pass, and run a check with a new monitor, so that only the ledger carries state."""
         self.org.now += MINUTE
         host = cast(AgentContext, self)
-        return open_monitor(host, {}).check(host)
+        return open_monitor(host).check(host)
 
     def findings(self) -> list[str]:
         """Run a check, and return each finding that is more than a fact as ``SEVERITY: TEXT``."""
@@ -292,10 +292,10 @@ class MonitorHarness:
         assert len(found) == len(patterns), found
         assert all(map(fnmatchcase, found, patterns)), found
 
-    def run(self, line: str = "", *, exit_code: int, alone: bool = False) -> CommandResult:
+    def run(self, line: str = "", *, exit_code: int) -> CommandResult:
         """Run ``quorumseal monitor`` a minute later, and assert its exit code."""
         self.org.now += MINUTE
-        home = [] if alone else ["--home", str(self.directory)]
+        home = ["--home", str(self.directory)]
         result = CommandResult(main(["monitor", *home, *shlex.split(line)]), *self._capture.readouterr())
         assert result.exit == exit_code, result.out + result.err
         return result

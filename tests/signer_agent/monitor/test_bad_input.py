@@ -66,6 +66,12 @@ def read(registry: Registry, fetcher: Fetcher) -> tuple[list[str], str]:
     return [item.name for item in listing.items], listing.error
 
 
+def give_token(world: MonitorHarness, registry: Registry, token: str) -> None:
+    (world.directory / "token").write_text(token)
+    host = registry.url.removeprefix("http://")
+    world.settings_file.write_text(f'[monitor.token_files]\n"{host}" = "token"\n')
+
+
 def assert_fails_alone(world: MonitorHarness, broken: str, healthy: Registry) -> None:
     """Assert that a location gives exit code 7, and that malware at a healthy location is still found."""
     world.watch(healthy.target(), healthy.target(name="broken", location=broken))
@@ -148,7 +154,7 @@ def test_a_name_with_control_characters_makes_the_check_incomplete_and_hides_no_
     registry.builds = {name: "malware", **registry.builds}
     registry.dist_tags["latest"] = name
     # Git sends bytes, so a surrogate arrives as invalid UTF-8, which is escaped and reported as unapproved.
-    result = world.run("--all", exit_code=3 if kind == "git" and name > "2\xff" else 7)
+    result = world.run(exit_code=3 if kind == "git" and name > "2\xff" else 7)
     assert result.out.replace("\n", "").isprintable()
     registry.publish("6.6.6")
     assert "6.6.6" in world.run(exit_code=3).out
@@ -224,9 +230,9 @@ def test_no_token_follows_a_redirect(
     redirect = Page(status=302, headers={"Location": f"{other.url}/moved"})
     challenge = [Page(status=401, headers={"WWW-Authenticate": 'Basic realm="x"'})] * (kind == "oci")
     registry.break_listing(lambda: challenge.pop() if challenge else redirect)
-    (tmp_path / "token").write_text("alice:secret\n")
+    give_token(world, registry, "alice:secret\n")
     (tmp_path / "config.json").write_text(json.dumps({"auths": {host: {"auth": "YWxpY2U6c2VjcmV0"}}}))
-    world.run(f"--token-file {host}=token", exit_code=0)
+    world.run(exit_code=0)
     sent = {path: headers.get("Authorization") for path, headers, _ in registry.requests + other.requests}
     assert sent[LISTING_PATHS[kind]] == "Basic YWxpY2U6c2VjcmV0"
     # The image client keeps its login within the registry's own origin, as Docker does.
@@ -237,8 +243,8 @@ def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: MonitorHarness)
     registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
     other.publish("1.0.0")
     registry.break_listing(other.listing())
-    (world.directory / "token").write_text("secret")
-    world.run(f"--token-file {registry.url.removeprefix('http://')}=token", exit_code=3)
+    give_token(world, registry, "secret")
+    world.run(exit_code=3)
     assert [headers.get("Authorization") for _, headers, _ in other.requests] == [None]
 
 

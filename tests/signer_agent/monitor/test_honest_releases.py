@@ -88,7 +88,7 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
         auditor.wait_for_checks(2)
         auditor.stop()
         assert [event for event in receiver.events if event[0] not in (HEARTBEAT, NEWS)] == []
-        report = team.run(AUDITOR, "monitor --all --json").json
+        report = team.run(AUDITOR, "monitor --json").json
         assert report["findings"] == []
         served = [item for item in report["items"] if not item["name"].startswith("tag ")]
         assert len(served) == 3 * len(versions)

@@ -18,8 +18,10 @@ from typing import Any
 
 import pytest
 
+from quorumseal.statements.policy_settings import Target
 from tests.harness.process_org import ProcessOrg, free_address, open_process_org
 from tests.signer_agent.inspection.archives import entry, tar
+from tests.signer_agent.monitor.in_memory_monitor import monitor_of, org_with_targets
 from tests.signer_agent.monitor.live_harness import (
     AUDITOR,
     CRITICAL,
@@ -145,9 +147,7 @@ class AttackedRegistries:
 
     def repair(self, *subjects: str) -> None:
         """Paste the commands that the terminal shows for the findings about these subjects into a shell."""
-        lines = [
-            line.strip() for line in self.team.run(AUDITOR, "monitor --all", exit_code=3).out.splitlines()
-        ]
+        lines = [line.strip() for line in self.team.run(AUDITOR, "monitor", exit_code=3).out.splitlines()]
         findings = self.auditor.findings(exit_code=3)
         for subject in subjects:
             about = (found for found in findings if found["text"].startswith(f"{subject} "))
@@ -319,8 +319,10 @@ def test_the_advice_names_the_digest_for_a_registry_that_cannot_delete_tags(
 def test_the_crane_command_deletes_only_the_unexpected_tag(world: AttackedRegistries, tmp_path: Path) -> None:
     with serving(address := free_address(), tmp_path, "crane", "registry", "serve", "--address", address):
         world.push_image(f"{address}/widget:1.0")
-        world.team.run("maintainer", f"monitor oci:{address}/widget --accept --yes")
         world.run(f"crane tag {address}/widget:1.0 9.9.9")
-        (finding,) = world.team.run("maintainer", "monitor --json", exit_code=3).json["findings"]
-        world.run(*finding["commands"])
+        location = f"oci:{address}/widget"
+        target = Target(name="image", product="widget", files=(), staging=f"{address}/ci", location=location)
+        report = monitor_of(org_with_targets([target]), tmp_path, f"oci://{address}")()
+        (finding,) = (found for found in report.findings if found.text.startswith("The tag 9.9.9 "))
+        world.run(*finding.commands)
         assert world.run(f"crane ls {address}/widget") == "1.0"
