@@ -3,14 +3,11 @@
 
 import hashlib
 import json
-import os
 import re
-import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from functools import cache, partial
+from functools import partial
 from html.parser import HTMLParser
 from typing import Any, Final
 from urllib.parse import quote, unquote, urlsplit
@@ -33,10 +30,7 @@ _SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
 _GIT_REF: Final = re.compile(
     r"^(?:0000)?[0-9a-f]{4}([0-9a-f]{40,64}) refs/(tags|heads)/([^\0\n]+)", re.MULTILINE
 )
-_DEFAULT_REGISTRY_COMMANDS: Final = {
-    "npm": (("npm", "config", "get", "registry"), r"^(https?://\S+)"),
-    "pypi": (("pip3", "download", "--help"), r"--index-url[^(]*\(default\s+(https?://[^\s)]+)\)"),
-}
+_PUBLIC_REGISTRIES: Final = {"npm": "https://registry.npmjs.org", "pypi": "https://pypi.org/simple"}
 _Get = Callable[[str, str], HttpResponse]
 
 
@@ -79,24 +73,11 @@ def _with_plain_name(item: Item) -> Item:
 
 
 def registry_url(location: Location) -> str:
-    """Return the URL in a location, or else the default of the ecosystem's own client."""
-    url = location.name if location.kind == "git" else location.url or _default_url(location.kind)
-    if not url.startswith(("https://", "http://")) or "@" in urlsplit(url).netloc:
-        raise CannotTellError(f"the registry's URL is not known. Write the location as '{location} URL'")
+    """Return the URL in a location, or else that of the ecosystem's public registry."""
+    url = location.name if location.kind == "git" else location.url or _PUBLIC_REGISTRIES[location.kind]
+    if not url.startswith(("https://", "http://")):
+        raise CannotTellError("its address must start with https://")
     return url.rstrip("/")
-
-
-@cache
-def _default_url(kind: str) -> str:
-    with suppress(KeyError, OSError, subprocess.SubprocessError):
-        command, pattern = _DEFAULT_REGISTRY_COMMANDS[kind]
-        # The client runs in the root directory, so that a project's own settings cannot choose the registry.
-        environment = {**os.environ, "COLUMNS": "1000", "NO_COLOR": "1"}
-        output = subprocess.check_output(  # noqa: S603 - the command is a constant
-            command, text=True, timeout=30, cwd=os.sep, env=environment, stderr=subprocess.DEVNULL
-        )
-        return "".join(re.findall(pattern, output)[:1])
-    return ""
 
 
 def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:

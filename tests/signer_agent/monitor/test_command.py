@@ -4,6 +4,8 @@
 import pytest
 
 from quorumseal.statements.shipped_list import Label
+from signer_agent.monitor.items import Location
+from signer_agent.monitor.readers import registry_url
 from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page
 
 
@@ -24,6 +26,19 @@ def test_a_scoped_npm_package_on_a_private_registry_can_be_monitored(world: Moni
     registry.publish("1.0.0")
     registry.overrides["/@acme%2Fwidget"] = registry.listing()
     world.expect("critical: The version 1.0.0 of npm:@acme/widget was not approved.")
+
+
+@pytest.mark.parametrize(
+    ("location", "url"),
+    [("npm:widget", "https://registry.npmjs.org"), ("pypi:widget", "https://pypi.org/simple")],
+)
+def test_a_location_without_a_url_means_the_public_registry(location: str, url: str) -> None:
+    assert registry_url(Location.parse(location)) == url
+
+
+def test_a_git_location_without_a_scheme_makes_the_check_incomplete(world: MonitorHarness) -> None:
+    world.start("git", location="git:git.acme.example/widget")
+    world.expect("unknown: * must start with https://.")
 
 
 def test_a_rollback_of_latest_is_found_among_kept_versions(world: MonitorHarness) -> None:

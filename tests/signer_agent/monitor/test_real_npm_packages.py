@@ -2,6 +2,7 @@
 """Checks that the metadata of real npm tarballs, and what ``npm publish`` writes, cause no false alarm."""
 
 import json
+import subprocess
 from copy import deepcopy
 from pathlib import Path
 from typing import Final
@@ -13,9 +14,7 @@ from quorumseal.interop.npm_metadata import integrity_of
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import Target
 from signer_agent.monitor.findings import Status
-from signer_agent.monitor.items import Location
 from signer_agent.monitor.npm import find_difference, read_packument
-from signer_agent.monitor.readers import registry_url
 from tests.harness.documents import subject
 from tests.harness.web import page, serving
 from tests.signer_agent.inspection.archives import entry, tgz
@@ -37,7 +36,8 @@ def download(url: str) -> bytes:
 @pytest.mark.deep("npm")
 def test_the_metadata_of_real_tarballs_causes_no_critical_finding(tmp_path: Path) -> None:
     require("npm")
-    registry, served = registry_url(Location.parse("npm:chalk")), dict[str, bytes]()
+    registry = subprocess.check_output(["npm", "config", "get", "registry"], text=True).strip().rstrip("/")
+    served = dict[str, bytes]()
     # The sampled versions are served from loopback, because the others would be reported as unapproved.
     with serving(lambda request: page(served[request.split()[1].partition("?")[0]])) as address:
         url, names = f"http://{address}", PACKAGES.split()
