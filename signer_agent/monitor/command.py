@@ -21,7 +21,6 @@ from signer_agent.context import open_agent_context
 from signer_agent.monitor.advice import draw_finding
 from signer_agent.monitor.check import Report, open_monitor
 from signer_agent.monitor.findings import Finding, Row, Status, subject_of
-from signer_agent.monitor.ledger import Ledger
 
 ABOUT: Final = """\
 Compare what the policy's targets serve with the approvals in the log, and
@@ -57,8 +56,7 @@ def run(options: Options) -> int:
     if options.json and options.accept:
         raise UserFacingError("usage.arguments", "--accept has no JSON output", "Omit --json.")
     with open_agent_context(options) as context:
-        monitor = open_monitor(context)
-        report = monitor.check(context)
+        report = open_monitor(context).check(context)
     screen = Screen(sys.stdout)
     if options.accept:
         return _accept(report, options.label, screen, yes=options.yes)
@@ -67,7 +65,7 @@ def run(options: Options) -> int:
         findings, items = plain(report.findings), plain([_item_fields(row) for row in report.rows])
         print_json({"done": not unknown, "locations": report.locations, "findings": findings, "items": items})
     else:
-        _draw(report, screen, monitor.ledger)
+        _draw(report, screen)
         if any(row.status is Status.UNAPPROVED for row in report.rows):
             accept = f"quorumseal monitor{home_option(options.typed)} --accept"
             screen.line()
@@ -90,7 +88,7 @@ def _item_fields(row: Row) -> dict[str, object]:
     return dict(zip_longest(_ITEM_FIELDS.split(), values))
 
 
-def _draw(report: Report, screen: Screen, ledger: Ledger) -> None:
+def _draw(report: Report, screen: Screen) -> None:
     critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
     places = count_text(len(report.locations), "location")
     if critical:
@@ -100,11 +98,8 @@ def _draw(report: Report, screen: Screen, ledger: Ledger) -> None:
     else:
         headline = f"Nothing unexpected is among the {count_text(len(report.rows), 'item')} at {places}."
     screen.say(Severity.CRITICAL if critical else Severity.UNKNOWN if unknown else Severity.FACT, headline)
-    shown = ledger.load("shown")
-    warnings = [warning for warning in report.having(Severity.WARNING) if warning.text not in shown]
-    for findings in (critical, unknown, warnings, report.having(Severity.FACT)):
-        _draw_findings(findings, screen)
-    ledger.save("shown", {warning.text: "" for warning in warnings[:MAX_SHOWN]})
+    for severity in (Severity.CRITICAL, Severity.UNKNOWN, Severity.WARNING, Severity.FACT):
+        _draw_findings(report.having(severity), screen)
 
 
 def _draw_findings(findings: Sequence[Finding], screen: Screen) -> None:

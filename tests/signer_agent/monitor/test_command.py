@@ -68,7 +68,7 @@ def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_list
 def test_a_damaged_ledger_makes_the_monitor_fail(world: MonitorHarness) -> None:
     world.start("pypi", "1.0")
     (world.directory / "monitor.sqlite").write_bytes(b"damaged" * 100)
-    assert "ledger" in world.run(exit_code=7).err
+    assert "ledger" in world.run(exit_code=7).out
 
 
 def test_the_json_output_lists_every_item_with_its_approval(world: MonitorHarness) -> None:

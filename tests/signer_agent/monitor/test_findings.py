@@ -408,7 +408,7 @@ def test_an_overdue_confirmation_is_critical_until_it_is_logged(world: MonitorHa
     world.expect()
 
 
-def test_a_withdrawn_or_removed_item_is_a_warning_that_is_shown_once(world: MonitorHarness) -> None:
+def test_a_withdrawn_or_removed_item_is_a_warning(world: MonitorHarness) -> None:
     registry = world.start("pypi", "1.0.0", "1.1.0")
     registry.publish("0.9.0")
     world.acknowledge(Label.KEPT)
@@ -416,7 +416,6 @@ def test_a_withdrawn_or_removed_item_is_a_warning_that_is_shown_once(world: Moni
     del registry.builds["0.9.0"]
     world.expect("warning: *1.0.0* was yanked or deprecated.", "warning: *0.9.0* was removed.")
     assert "yanked" in world.run(exit_code=0).out
-    assert "yanked" not in world.run(exit_code=0).out
 
 
 def test_malware_is_found_while_the_coordinator_is_unreachable(world: MonitorHarness) -> None:
