@@ -11,7 +11,7 @@ from tests.harness.agents import AgentFactory
 from tests.rules.delivery_helpers import report, with_targets
 
 
-def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
+def watching(agent: Agent) -> Callable[[], str]:
     stream = StringIO()
     watch = ActivityReporter(Screen(stream))
 
@@ -21,28 +21,28 @@ def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
         watch.report(agent)
         return " ".join(stream.getvalue()[start:].split())
 
-    return watch, look
+    return look
 
 
 def test_the_agent_reports_a_pending_request_once_then_its_outcome_and_caches_attachments(
     agent_factory: AgentFactory,
 ) -> None:
     org, reason = agent_factory.org, Attachment.of(b"looks good", salt=bytes(16))
-    asked, (watch, look) = org.submit_request(), watching(agent_factory.open("dan"))
+    asked, look = org.submit_request(), watching(agent_factory.open("dan"))
     assert "quorumseal approve widget@1.0 --home" in look()
-    assert (look(), watch.waiting) == ("", ["widget@1.0"])
+    assert look() == ""
 
     agent_factory.link.attachments = {reason.digest: reason}
     org.approve(asked, notes=DecisionNotes(reason=reason.digest).to_json())
     org.cosign_checkpoint()
-    assert ("its bundle is ready" in look(), watch.waiting) == (True, [])
+    assert "its bundle is ready" in look()
     agent_factory.link.is_down = True
     assert agent_factory.open("dan").attachments([reason.digest])
 
 
 def test_receipts_do_not_repeat_the_status_of_a_release(agent_factory: AgentFactory) -> None:
     agent_factory.org.change(**with_targets())
-    _, look = watching(agent_factory.open("dan"))
+    look = watching(agent_factory.open("dan"))
     look()
     request = agent_factory.org.release()
     assert "widget 1.0 is approved" in look()
@@ -53,7 +53,7 @@ def test_receipts_do_not_repeat_the_status_of_a_release(agent_factory: AgentFact
 def test_a_member_who_is_not_an_approver_is_told_of_a_break_glass_request_and_a_new_policy(
     agent_factory: AgentFactory,
 ) -> None:
-    _, look = watching(agent_factory.open("rita"))
+    look = watching(agent_factory.open("rita"))
     look()
     asked = agent_factory.org.submit_request("alice", "break-glass")
     assert "Emergency: widget 1.0 needs approval now" in look()
@@ -67,13 +67,11 @@ def test_a_proposal_is_reported_only_to_administrators_who_have_not_signed_it(
     agent_factory: AgentFactory,
 ) -> None:
     agent_factory.link.proposals = [agent_factory.org.propose("alice")]
-    told = [
-        name for name in ("alice", "bob", "dan") if "policy sign" in watching(agent_factory.open(name))[1]()
-    ]
+    told = [name for name in ("alice", "bob", "dan") if "policy sign" in watching(agent_factory.open(name))()]
     assert told == ["bob"]
 
 
 def test_a_stale_or_unsigned_proposal_is_not_reported(agent_factory: AgentFactory) -> None:
     org = agent_factory.org
     agent_factory.link.proposals = [org.propose("alice", history=()), org.propose("", org.state.root)]
-    assert "policy sign" not in watching(agent_factory.open("bob"))[1]()
+    assert "policy sign" not in watching(agent_factory.open("bob"))()

@@ -28,6 +28,6 @@ def test_agent_run_needs_no_signing_key_survives_an_outage_and_exits_on_sigterm(
     team.serve()
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     read_until(running, "quorumseal approve widget@1.0")
-    assert team.run("carol", "agent run --once --json").json == {"done": True, "waiting": ["widget@1.0"]}
+    assert team.run("carol", "agent run --once --json").json == {"done": True}
     running.terminate()
     team.finish(running)
