@@ -17,16 +17,14 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.interop.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal.interop.openssh import allowed_signer, ssh_signature
 from quorumseal.kernel.ceremony import Ceremony
-from quorumseal.kernel.documents import IN_TOTO, MAX_DOCUMENT_BYTES, Subject, read_file, write_file
+from quorumseal.kernel.documents import IN_TOTO, Subject, read_file, write_file
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.verifier import VerifiedRelease
 from quorumseal.proofs.signatures.dsse import Envelope, Signature, sign_payload
-from quorumseal.proofs.signatures.encodings import decode_base64, encode_base64
+from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
-from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json
 from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.release_key.signing_protocol import SignResponse
 from quorumseal.statements.file_names import check_names
@@ -35,6 +33,7 @@ from quorumseal.statements.policy_settings import published_images
 
 RAW_SIGNATURES: Final = "raw-signatures.json"
 """The file with the signature of each message, and the only one that agents take from the coordinator."""
+IMAGE_SIGNATURES: Final = "images.json"
 _PLACEHOLDER_SIGNATURE: Final = bytes.fromhex("3006020101020101")
 
 
@@ -96,8 +95,8 @@ def open_release_key_file(
     if key is None:
         return {}
     messages = messages_of(organization, request, policy, key)
-    signer = _replaying(key, dict(zip(messages, read_file(data, SignResponse).signatures, strict=False)))
-    return dict(_write(organization, request, policy, signer))
+    signatures = dict(zip(messages, read_file(data, SignResponse).signatures, strict=False))
+    return files_of(organization, request, policy, key, signatures)
 
 
 def open_public_files(organization: str, key: PublicKey, signature: bytes) -> dict[str, bytes]:
@@ -138,7 +137,7 @@ def _write(
     """
     yield "vsa.intoto.jsonl", verification_summary(organization, request, key)
     if images := sign_images(organization, request, policy, key):
-        yield "images.json", canonical_json({"images": images})
+        yield IMAGE_SIGNATURES, canonical_json({"images": images})
     if files := files_in(request.artifacts):
         # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
         check_names([subject.name for subject in files])
@@ -170,32 +169,6 @@ def sign_images(organization: str, request: Request, policy: Policy, key: Privat
         }
         for image in published_images(request, policy)
     ]
-
-
-def open_image_signatures(data: bytes, organization: str, release: VerifiedRelease) -> list[JsonValue]:
-    """Verify the untrusted content of ``images.json``, and return what ``sign_images`` returned.
-
-    Only the raw signatures are taken from ``data``, and everything else is rebuilt from the release. A
-    malicious coordinator therefore cannot have a publisher attach the signatures of a revoked release or of a
-    replaced key, or any content of its own.
-
-    Raises:
-        QuorumsealError: A signature is missing, or the product's release key did not make it.
-    """
-    ceremony, found = release.commit.ceremony, list[bytes]()
-    key = find_release_key(release.newest_policy, ceremony.request.product)
-    if key is None:
-        return []
-    for image in FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)).objects("images"):
-        envelope = FieldReader(read_json(image.text("bundle").encode())).object("dsseEnvelope")
-        found += [decode_base64(signature.text("sig")) for signature in envelope.objects("signatures")]
-        found += [decode_base64(signature.text("signature")) for signature in image.objects("signatures")]
-
-    def next_signature(message: bytes) -> bytes:
-        key.verify(signature := found.pop(0) if found else b"", message)
-        return signature
-
-    return sign_images(organization, ceremony.request, ceremony.policy, _DelegatingKey(key, next_signature))
 
 
 def verification_summary(organization: str, request: Request, key: PrivateKey) -> bytes:

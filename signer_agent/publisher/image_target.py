@@ -20,7 +20,6 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import partial
 from mmap import mmap
-from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final, TypeAlias
 
@@ -40,7 +39,9 @@ from quorumseal.oci.reference import read_reference
 from quorumseal.oci.registry import Allowlist, FetchedManifest, Repository
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.release_key.signatures import open_image_signatures
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
+from quorumseal.release_key.signatures import IMAGE_SIGNATURES, RAW_SIGNATURES, open_release_key_file
+from quorumseal.release_key.signing_conditions import find_release_key
 from quorumseal.statements.image_file_split import IMAGE_SCHEME, RequestedImage, digest_text
 from quorumseal.statements.policy_settings import published_images, require_settings
 from quorumseal.system.files import read_bytes
@@ -175,16 +176,17 @@ def _open_signatures(release: VerifiedRelease, organization: str, image: Request
 
     The publisher saves the signatures next to the bundle, as ``quorumseal fetch`` does.
     """
-    if not release.newest_policy.release_keys:
+    ceremony, newest = release.commit.ceremony, release.newest_policy
+    if find_release_key(newest, ceremony.request.product) is None:
         return []
-    path = _variable("QUORUMSEAL_BUNDLE").removesuffix(SUFFIX) + ".signatures/images.json"
+    path = f"{_variable('QUORUMSEAL_BUNDLE').removesuffix(SUFFIX)}.signatures/{RAW_SIGNATURES}"
     try:
-        data = read_bytes(path, MAX_DOCUMENT_BYTES) if Path(path).exists() else b""
-        signed = map(FieldReader, open_image_signatures(data, organization, release))
+        files = open_release_key_file(read_bytes(path, MAX_DOCUMENT_BYTES), organization, ceremony, newest)
     except QuorumsealError:
         reason = "The coordinator has not provided valid signatures by the release key for this image"
         next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor".'
         raise ImageError("image.unsigned", reason, next_step) from None
+    signed = FieldReader(read_json(files[IMAGE_SIGNATURES], max_bytes=MAX_DOCUMENT_BYTES)).objects("images")
     return [signatures for signatures in signed if signatures.text("uri") == image.uri]
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
-from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.documents import Subject, write_file
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.oci.referrers import fetch_attachments, push_attachment
@@ -16,6 +16,7 @@ from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.release_key.signature_directory import write_signature_files
 from quorumseal.release_key.signatures import files_of, messages_of
+from quorumseal.release_key.signing_protocol import SignResponse
 from quorumseal.statements.image_file_split import digest_text
 from quorumseal.statements.policy_settings import Target
 from quorumseal.verification.images import BUNDLE_TYPE
@@ -75,9 +76,9 @@ class Publisher:
         signatures = {
             message: key.sign(message) for message in messages_of("acme", request, policy, key.public)
         }
-        data = files_of("acme", request, policy, key.public, signatures)["images.json"]
-        write_signature_files(".", f"widget@{version}", {"images.json": data})
-        return data
+        files = files_of("acme", request, policy, key.public, signatures)
+        write_signature_files(".", f"widget@{version}", files)
+        return files["images.json"]
 
     @property
     def manifests(self) -> dict[str, str]:
@@ -294,8 +295,8 @@ def test_nothing_is_delivered_without_the_listed_keys_signatures_of_this_release
         publisher.sign(signed, label)
         assert (publisher.run(), publisher.manifests) == (1, {})
         assert "image.unsigned" in publisher.error
-    for content in (b"{", b'{"images":[]}', b'{"images":[{"bundle":"{}"}]}'):
-        Path("widget@1.0.signatures/images.json").write_bytes(content)
+    for content in (b"{", b"{}", write_file(SignResponse(signatures=()))):
+        Path("widget@1.0.signatures/raw-signatures.json").write_bytes(content)
         assert (publisher.run(), publisher.manifests) == (1, {})
     publisher.sign(request)
     assert (publisher.run(), publisher.attached(request)) == (0, (1, 1, 0, 1))

@@ -56,7 +56,6 @@ def test_fetch_rebuilds_the_signature_files_from_the_raw_signatures(people: CliO
     honest = signed_by("release", people, people.org.release())
     serve(people, honest)
     people.run("rita", "fetch widget@1.0")
-    del honest["raw-signatures.json"]
     assert read_files(people) == honest
 
 
