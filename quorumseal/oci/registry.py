@@ -96,12 +96,11 @@ class Allowlist(Frozen):
     """``oci://HOST/PATH`` allows repositories. ``https://HOST/PATH`` allows an internal server to which
     a registry redirects its clients for tokens or layers."""
     advice: str = 'If you trust the host, add "{url}" to the registries setting in your agent.toml.'
-    """A template that tells the user how to allow a URL. ``{place}`` is ``{url}`` without the scheme."""
+    """A template that tells the user how to allow a URL."""
 
     def explain_error(self, reason: str, url: str) -> ImageError:
         """Return the error for a URL that is not on the allowlist, with advice on how to allow it."""
-        advice = self.advice.format(url=url, place=url.partition("://")[2])
-        return ImageError("image.not_allowed", reason, advice)
+        return ImageError("image.not_allowed", reason, self.advice.format(url=url))
 
 
 class Repository:
