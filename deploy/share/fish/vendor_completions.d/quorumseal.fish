@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy check' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --token-file --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -534,12 +534,8 @@ complete -c quorumseal -n '_shtab_quorumseal_using approval-page' -s h -l help -
 complete -c quorumseal -n '_shtab_quorumseal_using approval-page' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a monitor -d 'Report anything unapproved that registries serve'
 complete -c quorumseal -n '_shtab_quorumseal_using monitor' -s h -l help -d 'show this help message and exit'
-complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l accept -d 'add the unapproved items to shipped.txt'
-complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l label -xka "kept bad" -d 'for --accept (default: kept alone, otherwise bad)'
-complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l shipped -xka "(__fish_complete_path (commandline -ct))" -d 'check against this file, without an agent'
-complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l token-file -x -d 'read a host'"'"'s token from a file'
-complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l all -d 'list every item and its approval'
-complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l csv -d 'print that list as CSV'
+complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l accept -d 'draft a shipped.txt that adds the unapproved items'
+complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l label -xka "kept bad" -d 'for --accept: kept or bad (default)'
 complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l yes -d 'skip confirmation prompts (does not accept warnings)'
 complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '_shtab_quorumseal_using monitor' -l json -d 'print the result as JSON'
