@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the "Did you mean" suggestion for a mistyped command, option, product, version, or role.
+"""Finds the "Did you mean" suggestion for a mistyped command, option, product, signer, or role.
 
 Users tend to accept a suggestion without checking it, so a wrong suggestion is worse than none. This module
 therefore suggests only known synonyms and near-identical spellings. A synonym is never accepted as an alias.
 """
 
-import re
 from collections.abc import Collection
 from difflib import SequenceMatcher
 from typing import Final
@@ -31,19 +30,18 @@ def find_suggestion(unknown: str, choices: Collection[str]) -> str | None:
     return best if best and scores[best] >= _MIN_SIMILARITY else None
 
 
-def did_you_mean(unknown: str, choices: Collection[str], *, prefix: str = "") -> str:
+def did_you_mean(unknown: str, choices: Collection[str]) -> str:
     """Return a question such as ``Did you mean widget? `` to put before an error's next step, or else "".
 
     The choices are displayed without escaping, so they must be validated names. There is no question if
     ``unknown`` is itself a choice, because the error then has another cause.
     """
     meant = None if unknown in choices else find_suggestion(unknown, choices)
-    return f"Did you mean {prefix}{meant}? " if meant else ""
+    return f"Did you mean {meant}? " if meant else ""
 
 
 def _normalize(name: str) -> str:
-    """Remove an option's dashes, and the parts of a version that people often omit, as in ``v1.0.0``."""
-    return re.sub(r"^-+|^v(?=\d)|(\.0)+$", "", name.lower())
+    return name.lower().lstrip("-")
 
 
 def _similarity(typed: str, choice: str) -> float:
@@ -52,6 +50,5 @@ def _similarity(typed: str, choice: str) -> float:
     has_prefix = longer.endswith(shorter) and len(longer) > len(shorter) + 1
     if has_prefix or typed.startswith("no-") != choice.startswith("no-"):
         return 0
-    # Swapped letters are a typing mistake, but swapped digits, as in 1.2 and 2.1, are another version.
-    is_swapped = sorted(typed) == sorted(choice) and not typed[:1].isdigit()
+    is_swapped = sorted(typed) == sorted(choice)
     return 1 if is_swapped else SequenceMatcher(None, typed, choice).ratio()

@@ -102,13 +102,10 @@ class CommandContext:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
         if ceremonies := ceremonies_of(self.agent.history, *release):
             return ceremonies
-        from signer_agent.releases.suggestions import suggest_release  # Only errors need this slow import.
-
         reason, command = f"No one has requested {release}", self.command("list")
         if is_discarded(self.agent.history, *release):
             reason = f"A recovery discarded the entries of {release}, and no one has requested it since"
-        next_step = f"{suggest_release(self.agent, release)}To list the releases, run:"
-        raise UserFacingError("release.unknown", reason, next_step, command=command)
+        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
 
     def open_groups(self, release: ReleaseId) -> list[list[CeremonyState]]:
         """Return each open release request together with its emergencies. See ``group_open_requests``.

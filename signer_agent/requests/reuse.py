@@ -19,7 +19,6 @@ from quorumseal.replay.escalation import escalates
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
-from signer_agent.releases.suggestions import suggest_release
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.review import check_job_token
 
@@ -40,7 +39,7 @@ def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> Cer
     if approved := [ceremony for ceremony in regular if ceremony.is_committed]:
         return approved[-1]
     if not earlier:
-        next_step = f"{suggest_release(agent, release)}List the files, or their directory, after the release."
+        next_step = "List the files, or their directory, after the release."
         raise UserFacingError("usage.arguments", f"No files were specified for {release}", next_step)
     since = 0
     if shipped := [ceremony for ceremony in earlier if ceremony.is_committed]:

@@ -31,7 +31,6 @@ from signer_agent.agent import Agent
 from signer_agent.releases.command_context import CommandContext, add_deadline_option
 from signer_agent.releases.last_reviewed import note_files
 from signer_agent.releases.release_argument import ReleaseId, describe_request, describe_requester
-from signer_agent.releases.suggestions import suggesting
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.review.approval import (
     ApprovalOptions,
@@ -160,8 +159,7 @@ def describe_existing(context: CommandContext, request: Request) -> str:
 
 def check_new_request(agent: Agent, params: RequestParams, draft: Request) -> None:
     """Raise an error if the coordinator would refuse a request, even after those that it replaces end."""
-    with suggesting(agent, params.release):
-        check_draft(agent, draft, without=[ceremony.request.digest for ceremony in params.replaces])
+    check_draft(agent, draft, without=[ceremony.request.digest for ceremony in params.replaces])
 
 
 def without_replaced(review: Review, params: RequestParams) -> Review:
