@@ -23,7 +23,7 @@ from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import can_escalate, escalates
 from quorumseal.rpc.artifact_transfer import MAX_FILE_BYTES
 from quorumseal.statements.file_names import check_names
-from quorumseal.statements.notes import find_ticket
+from quorumseal.statements.notes import find_ticket, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext
@@ -177,6 +177,7 @@ def gather_release(
         uploads = {} if context.agent.is_air_gapped else select_uploads(options, files)
         return replace(build_params(context, options, action, artifacts), uploads=uploads), files
     reused = choose_reused_request(context.agent, release, yes=options.yes)
+    require_readable(reused.notes)  # A newer version may have added terms that a repetition must not drop.
     params = build_params(context, options, action, reused.request.artifacts)
     files = gather_files(reused.request, ArtifactSources(), context.agent)
     return replace(params, origin=describe_origin(reused)), files
