@@ -24,8 +24,8 @@ also signs your approval. To resume an upload, run the same command again.
   quorumseal request widget@1.0 widget.tar.gz
   quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
 
-To repeat a request that has expired or that a policy change interrupted, or to
-request a release that became invalid because a key was revoked, omit the files:
+Omit the files to repeat a request that has expired or that a policy change
+interrupted, or a release that became invalid because a key was revoked:
 
   quorumseal request widget@1.0
 
