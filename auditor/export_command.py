@@ -20,7 +20,7 @@ from auditor.log_source import (
 )
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.split_views import check_split_view_proofs
-from auditor.pack import PAGES, SPLIT_VIEWS, write_pack
+from auditor.pack import SPLIT_VIEWS, write_pack
 from auditor.queries.summary import AuditSummary, exit_code_for_gaps, summarize, summary_json, verdict_of
 from auditor.screens import draw_coverage
 from quorumseal.audit.period import Period
@@ -33,9 +33,9 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Write an audit pack to a new directory. The pack contains the whole log, and
-the comments, findings, bundles, release records, tables, and web pages for
-the selected period. Anyone who has a trust file can verify it offline. A pack
-can reveal unfixed vulnerabilities, so share it with care.
+the comments, findings, bundles, release records, and CSV tables for the
+selected period. Anyone who has a trust file can verify it offline. A pack can
+reveal unfixed vulnerabilities, so share it with care.
 
 The exit code is 7 if the pack was written but the audit is incomplete."""
 
@@ -98,8 +98,6 @@ def _draw(
         screen.say(Severity.CRITICAL, f"{proof} proves a split view to anyone who has a copy of the log.")
     draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
-    start = Path(directory, PAGES, "index.html")
-    screen.command("To read the pack, open this file in a browser:", shell_quote(str(start)))
     own = LogSource(copy=directory, trust=source.trust, home=source.home, period=Period())
     screen.command(
         "To verify the pack (other people must add their own --trust):", own.command("audit check")

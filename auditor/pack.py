@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Final, TextIO
+from typing import Final, TextIO
 
 from auditor.log_verification.context import AuditContext
 from auditor.queries.catalog import QUERIES
@@ -33,14 +33,10 @@ from quorumseal.system.files import check_usable_names, open_regular_file, read_
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 
-if TYPE_CHECKING:
-    from auditor.pack_pages import PackPageWriter
-
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
 LOG: Final = "log.transfer"
 SPLIT_VIEWS: Final = "split-views.transfer"
-PAGES: Final = "pages"
 _MAX_UNEXPECTED_FILES: Final = 100
 
 
@@ -74,18 +70,15 @@ def write_pack(audit: AuditContext, directory: Path) -> None:
     The caller must not have run any queries on ``audit``, because the pack would then include the attachments
     that those queries used, and could not be reproduced.
     """
-    from auditor.pack_pages import PackPageWriter  # Only packs need Jinja, which is an optional dependency.
-
     results = run_exception_queries(audit)
-    summary, pages = summarize(audit, results), PackPageWriter(audit, directory / PAGES)
+    summary = summarize(audit, results)
     _write(directory / MANIFEST, [write_file(PackManifest(period=audit.period)).decode()])
     _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
-    releases = _write_records(audit, directory / "records.jsonl", summary.releases, pages)
+    releases = _write_records(audit, directory / "records.jsonl", summary.releases)
     known = {**results, "releases": releases}
     for name, (query, run_query) in QUERIES.items():
         rows = known[name] if name in known else run_query(audit)
         _write(directory / "tables" / f"{name}.csv", write_csv(query.columns.split(), rows))
-    pages.finish(summary)
     for ceremony in audit.committed(audit.ceremonies(index_keys.COMMITS)):
         if ceremony.is_witnessed:
             # A version can have two bundles with the same file name. `verify` finds a bundle by that name, so
@@ -108,16 +101,13 @@ def write_pack(audit: AuditContext, directory: Path) -> None:
     _write(directory / CHECKSUMS, sums)
 
 
-def _write_records(
-    audit: AuditContext, path: Path, total: int, pages: "PackPageWriter"
-) -> Iterator[AuditRow]:
+def _write_records(audit: AuditContext, path: Path, total: int) -> Iterator[AuditRow]:
     """Write each release's record and yield its table row, so that each record is built only once."""
     show = count_meter("Writing records")
     with _create(path) as file:
         for done, release in enumerate(releases_in(audit), 1):
             record = record_of(release, audit)
             file.write(json.dumps(plain(record)) + "\n")
-            pages.add(record)
             yield describe_release(release, record, audit)
             show(done, total)
 

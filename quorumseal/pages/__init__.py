@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The HTML pages that the dashboard, audit packs, and the diff share, and the page for approving on a phone.
+"""The HTML pages of the dashboard, and the page for approving on a phone.
 
 ``release_list``, ``release``, and ``organization`` convert release records and policies into the values that
 a page displays. ``rendering`` fills in the templates, and escapes every value.

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prepares a list of releases: a row for each release, and the statistics above the list.
-
-Rows are small, because an audit keeps all of them in memory.
-"""
+"""Prepares a list of releases: a row for each release, and the statistics above the list."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
@@ -56,7 +53,6 @@ class ReleaseRow(Frozen):
 
     product: str
     version: str
-    first_request: str
     badge: Badge
     delivery: str
     worst: Finding | None
@@ -124,7 +120,6 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
     return ReleaseRow(
         product=record.product,
         version=record.version,
-        first_request=record.requests[0].digest,
         badge=_badge_of_open_request(about, record) if about else badge_of(record),
         delivery=delivery_summary(record),
         worst=min(

@@ -15,7 +15,6 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
 
 from quorumseal.frozen import Frozen, format_timestamp
-from quorumseal.pages.release_list import ReleaseRow
 from quorumseal.record.key_kinds import KEY_KIND_LIMITS
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import time_text
@@ -32,36 +31,12 @@ class PageLayout(Frozen):
     organization: str
     is_demo: bool
     at: datetime
-    size: int | None
-    """The log's size, which the page's script polls to detect changes.
-
-    The size is None in an audit pack.
-    """
+    size: int
+    """The log's size, which the page's script polls to detect changes."""
     shows_quotes: bool
     """Whether findings are shown with their excerpts from files and reports."""
     critical_findings: tuple[tuple[str, str], ...] = ()
     """The critical findings about the whole organization, each with its next step."""
-
-    @property
-    def is_pack(self) -> bool:
-        """Whether the page is a static file in an audit pack."""
-        return self.size is None
-
-    def address(self, page: str) -> str:
-        """Return the URL of a top-level page, such as ``releases``."""
-        if self.is_pack:
-            return "index.html" if page == "audit" else f"{page}.html"
-        return f"/{page}"
-
-    def address_of(self, row: ReleaseRow) -> str:
-        """Return the URL of a release's page. Product names and versions never need URL encoding.
-
-        An audit pack names the file by a request digest, because two versions that differ only in case
-        would collide on some file systems.
-        """
-        if self.is_pack:
-            return f"release-{row.first_request.partition(':')[2][:32]}.html"
-        return f"/releases/{row.product}/{row.version}"
 
 
 def render(template: str, frame: PageLayout, **values: object) -> bytes:

@@ -2,12 +2,10 @@
 """Tests the dashboard in Chromium and, in a deep run, also in Firefox."""
 
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, sync_playwright
 
-from tests.auditor.harness import auditable_org, export_for_audit, run
 from tests.coordinator.dashboard.accessibility import AXE, CHROMIUM, VIOLATIONS
 from tests.coordinator.dashboard.browsers import BROWSERS, ChromiumTab, ColorScheme, Tab, open_firefox
 from tests.coordinator.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
@@ -84,17 +82,3 @@ def test_a_page_updates_live_copies_its_command_and_blocks_html_injection(tab: T
             "(() => { try { document.body.innerHTML = 'x' } catch (e) { return e.message } })()"
         )
         assert "TrustedHTML" in refusal or "Sink type mismatch" in refusal  # The second text is Firefox's.
-
-
-def test_audit_pack_pages_open_from_disk_with_their_stylesheet(
-    tab: Tab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    org = auditable_org()
-    org.release()
-    assert run(f"audit export pack --log {export_for_audit(org)}").exit == 0
-    tab.goto((tmp_path / "pack/pages/index.html").as_uri())
-    tab.click("//a[normalize-space() = 'Releases']")
-    tab.click("//a[contains(normalize-space(), 'widget 1.0')]")
-    assert tab.evaluate("document.querySelector('h1').innerText") == "widget 1.0"
-    assert tab.evaluate("getComputedStyle(document.querySelector('h1')).fontWeight") == "600"

@@ -66,7 +66,5 @@ def test_every_view_shows_both_warnings_and_who_accepted_them(
         pack = team.computer("bob") / "pack"
         (row,) = csv.DictReader((pack / "tables/warnings.csv").read_text().splitlines())
         assert (row["accepted_by"], row["accepted_warnings"]) == ("alice; dan; pia", "; ".join(CODES))
-        (packed,) = pack.glob("pages/release-*.html")
-        for address in (f"http://{pages}/releases/widget/1.0", packed.as_uri()):
-            phone.tab.goto(address)
-            assert_shows(phone.words, *FOUND, *BOTH)
+        phone.tab.goto(f"http://{pages}/releases/widget/1.0")
+        assert_shows(phone.words, *FOUND, *BOTH)
