@@ -52,7 +52,7 @@ def test_commands_of_an_air_gapped_agent_load_without_the_network_libraries() ->
 import sys
 sys.modules.update(dict.fromkeys(["google", "grpc", "jwt", "sqlalchemy"]))
 from quorumseal.cli.command_table import load_command
-for name in ("approve", "join", "key offline", "policy check", "policy edit", "policy show", "policy sign"):
+for name in ("approve", "join", "key offline", "policy edit", "policy show", "policy sign"):
     load_command(name)
 """
     subprocess.run([sys.executable, "-c", program], check=True, timeout=60)

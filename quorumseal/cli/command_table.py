@@ -92,7 +92,6 @@ COMMANDS: Final = {
     "team roles": Command(f"{_TEAM}.roles_command", "Set a signer's roles, for example to cover a vacation"),
     "team reset": Command(f"{_TEAM}.reset_command", "Give a signer new keys after a forgotten passphrase"),
     "policy show": Command(f"{_ORGANIZATION}.show_command", "Describe the active policy"),
-    "policy check": Command(f"{_ORGANIZATION}.check_command", "Preview what a policy file would change"),
     "policy edit": Command(f"{_ORGANIZATION}.edit_command", "Propose a policy change"),
     "policy sign": Command(f"{_ORGANIZATION}.sign_command", "Review and sign a proposed policy"),
     "key rotate": Command(f"{_ORGANIZATION}.rotate_command", "Replace your signing key"),

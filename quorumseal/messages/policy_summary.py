@@ -26,25 +26,25 @@ Line: TypeAlias = tuple[str, str]
 """A row of the summary: a label and its text."""
 
 
-def describe_policy(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
+def describe_policy(root: Root, policy: Policy) -> list[Line]:
     """Return the summary of a policy.
 
     The summary omits the expiry, which callers put in their heading, and the keys of people, who each check
-    their own keys. The keys of machine signers are included unless ``with_keys`` is false.
+    their own keys. The keys of machine signers are included.
     """
     return [
         ("People", ", ".join(_signer_text(signer) for signer in policy.signers if not signer.machine)),
-        *describe_machines(policy, with_keys=with_keys),
+        *describe_machines(policy),
         *_describe_rules(policy),
         *describe_settings(root, policy),
     ]
 
 
-def describe_machines(policy: Policy, *, with_keys: bool = True) -> Iterator[Line]:
+def describe_machines(policy: Policy) -> Iterator[Line]:
     """Yield a row for each machine signer."""
     for signer in policy.signers:
         if signer.machine:
-            yield "Machine signer", _machine_text(signer, policy) if with_keys else _signer_text(signer)
+            yield "Machine signer", _machine_text(signer, policy)
 
 
 def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:

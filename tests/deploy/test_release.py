@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,9 @@ import pytest
 from deploy.releasing.archives import pack
 from deploy.releasing.components import list_python_packages, write_components
 from deploy.releasing.image import choose_base
-from tests.harness.process_org import ProcessOrg
+from quorumseal.messages.policy_summary import describe_policy
+from quorumseal.policy.bootstrap import preview_first_policy
+from quorumseal.policy.policy_file_reader import read_policy_config
 
 ROOT = Path(__file__).resolve().parents[2]
 # This program replaces the real build, and reports the files that the build would have received.
@@ -109,8 +112,7 @@ def test_the_sbom_lists_the_packages_in_the_image(tmp_path: Path) -> None:
     assert listed["dependencies"] == [{"ref": "image.tar", "dependsOn": ["pkg:pypi/py-nacl@1.6"]}]
 
 
-@pytest.mark.slow
-def test_the_projects_own_release_policy_requires_a_rebuilders_approval(team: ProcessOrg) -> None:
-    team.copy_to("alice", ROOT / "docs/examples/releasing/policy.toml")
-    summary = team.run("alice", "policy check policy.toml").text
+def test_the_projects_own_release_policy_requires_a_rebuilders_approval() -> None:
+    config = read_policy_config((ROOT / "docs/examples/releasing/policy.toml").read_text())
+    summary = dict(describe_policy(*preview_first_policy(config, at=datetime.now(UTC))))["  Release"]
     assert "Requires 2 approvals from maintainers and 1 approval from rebuilders" in summary

@@ -67,7 +67,6 @@ def test_the_first_tutorial_introduces_fifteen_concepts_and_no_others() -> None:
 def test_an_organization_is_created_from_a_policy_file(team: ProcessOrg) -> None:
     guide = Guide("how-to/create-organization.md", team)
     (team.computer(OPERATOR) / "policy.toml").write_text(guide.block("toml"))
-    guide.run(OPERATOR, "quorumseal policy check")
     invited = invitations_in(
         guide.run(OPERATOR, "quorumseal coordinator init", add=f"--listen {team.address}")
     )
@@ -115,7 +114,6 @@ def test_a_product_is_added_and_the_policy_is_changed(team: ProcessOrg) -> None:
     team.run("alice", "cancel gadget@1.0 --reason Later --yes")
     guide.run("alice", "quorumseal policy show")
     file.write_text(file.read_text().replace('deadline = "5d"', 'deadline = "7d"'))
-    guide.run("alice", "quorumseal policy check")
     guide.run("alice", "quorumseal policy edit policy.toml")
     guide.run("bob", "quorumseal policy sign")
     guide.run("alice", "quorumseal policy edit --renew", add="--yes")

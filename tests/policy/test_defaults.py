@@ -171,7 +171,7 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         "Before a release is valid, the agent of alice, bob, carol, dan, or rita must verify and cosign "
         "the log. This prevents the coordinator from rewriting the log unnoticed."
     )
-    assert describe_policy(root, policy, with_keys=False) == [
+    assert describe_policy(root, policy) == [
         ("People", f"alice (engineering), bob (engineering), carol (security), dan (security), {others}"),
         ("Machine signer", "ci (managers)"),
         ("Products", "gadget and widget"),

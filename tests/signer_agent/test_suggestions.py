@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
         ("list --limt 3", "--limit"),
         ("list wigdet", "widget"),
         ("approve widget@1.0 --role enginering", "engineering"),
-        ("policy check policy.toml", "security"),
+        ("policy edit policy.toml", "security"),
         ("list gizmo", None),
     ],
 )

@@ -148,8 +148,8 @@ def test_a_large_new_team_gets_seven_administrators_and_no_warning_about_its_key
 
         file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"a"} for number in range(8)})
         (team.computer("p0") / "policy.toml").write_text(file)
-        checked = team.run("p0", "policy check policy.toml --json").json
-        assert "root" not in {difference["about"] for difference in checked["differences"]}
+        proposed = team.run("p0", "policy edit policy.toml --yes --json").json
+        assert "root" not in {difference["about"] for difference in proposed["differences"]}
 
         team.run("p7", "policy show --trust trust.json")
         assert "post_quantum_required" not in (team.computer("p7") / "trust.json").read_text()

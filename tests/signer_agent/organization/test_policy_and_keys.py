@@ -4,20 +4,14 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.harness.process_org import OPERATOR, ProcessOrg
-from tests.policy.harness import FILE
 
 pytestmark = pytest.mark.slow
 
 
-def test_policy_check_validates_a_file_before_the_organization_exists(team: ProcessOrg) -> None:
-    file = team.computer(OPERATOR) / "policy.toml"
-    file.write_text(FILE)
-    assert (
-        "policy.toml can be used to create the organization acme"
-        in team.run(OPERATOR, "policy check policy.toml").text
-    )
-    file.write_bytes(b"\xff\x1b[2J")
-    assert team.run(OPERATOR, "policy check policy.toml", exit_code=3).code == "policy.incorrect"
+def test_init_refuses_a_policy_file_that_is_not_text(team: ProcessOrg) -> None:
+    (team.computer(OPERATOR) / "policy.toml").write_bytes(b"\xff\x1b[2J")
+    refused = team.run(OPERATOR, "coordinator init acme --policy policy.toml", exit_code=3)
+    assert refused.code == "policy.incorrect"
 
 
 def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(team: ProcessOrg) -> None:
@@ -25,11 +19,7 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     file, text = team.computer("alice") / "policy.toml", team.run("alice", "policy show --toml").out
     file.write_text(text)
     assert team.run("alice", "policy edit policy.toml --yes", exit_code=3).code == "policy.unchanged"
-    assert "policy edit" not in team.run("alice", "policy check policy.toml").text
     file.write_text(text.replace("release = 1, ", ""))
-    assert team.run("alice", "policy check policy.toml").text.endswith("quorumseal policy edit policy.toml")
-    [difference] = team.run("alice", "policy check policy.toml --json").json["differences"]
-    assert (difference["about"], difference["weakens"]) == ("release", True)
     assert team.run("alice", "policy edit policy.toml", exit_code=2).code == "usage.no_terminal"
 
     team.environment = {"VISUAL": "sed -i s/5d/soon/"}
@@ -37,7 +27,8 @@ def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(
     team.environment = {"VISUAL": "sed -i s/5d/7d/"}
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
-    team.run("alice", "policy edit policy.toml --yes")
+    [difference] = team.run("alice", "policy edit policy.toml --yes --json").json["differences"]
+    assert (difference["about"], difference["weakens"]) == ("release", True)
     assert team.run("carol", "policy sign --yes", exit_code=3).code_and_cause == "proposal.name several"
     assert len(longer) * 5 >= 256, "or two proposals could be made with one name"
     assert (

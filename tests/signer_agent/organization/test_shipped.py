@@ -199,7 +199,6 @@ def test_a_list_that_an_edited_file_names_is_checked_by_digest_and_proposed_with
     people.build(data := list_of(new="kept"), "shipped.txt")
     text = people.run("alice", "policy show --toml").out
     people.build(text.replace("[settings]", f'[settings]\nshipped = "{digest_of(data)}"').encode(), "p.toml")
-    assert "Change shipped.txt" in people.run("alice", "policy check p.toml").text
     assert "add --shipped FILE" in people.run("alice", "policy edit p.toml --yes", exit_code=3).text
     shown = people.run("alice", "policy edit p.toml --shipped shipped.txt --yes").text
     assert '! Allow without approval (kept): "new"' in shown
