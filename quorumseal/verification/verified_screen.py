@@ -6,10 +6,9 @@ from datetime import datetime
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import plain
-from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.status_file import check_fresh
-from quorumseal.record.key_kinds import KEY_KIND_LIMITS, KeyKind, group_by_key_kind
+from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.error_screen import fact_text
 from quorumseal.terminal.screen import Screen
@@ -62,35 +61,6 @@ def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[
             )
 
 
-def draw_details(screen: Screen, verified: VerificationResult) -> None:
-    """Show the digests and keys that the verification relied on, for ``--explain``."""
-    release, request = verified.release, verified.request
-    ceremony = release.commit.ceremony
-    screen.say(Severity.FACT, "Files")
-    screen.facts((shell_quote(file.path), f"sha256:{file.sha256.hex()}") for file in verified.files)
-    screen.say(Severity.FACT, "Keys of the requester and the approvers")
-    approvals = _keys_of_approvals(verified)
-    keys = [
-        (name, key.id + (" (later revoked)" if is_revoked else "")) for name, key, is_revoked in approvals
-    ]
-    screen.facts([(f"{request.signer} (requester)", ceremony.request_key.id), *keys])
-    screen.say(Severity.FACT, "The approvals were signed with")
-    screen.facts(group_by_key_kind((name, KeyKind.of(key)) for name, key, _ in approvals))
-    screen.say(Severity.UNKNOWN, KEY_KIND_LIMITS)
-    screen.say(Severity.FACT, f"From {shell_quote(verified.bundle)}")
-    screen.facts(
-        [
-            ("pinned root", verified.trust_context.trust.root),
-            ("policy", ceremony.policy.digest),
-            ("newest policy", release.newest_policy.digest),
-            ("request", request.digest),
-            ("log entry", release.commit.entry.digest),
-            ("witnessed", f"{time_text(release.witnessed_at)}, in {ceremony.policy.log.origin}"),
-            ("post-quantum", "yes" if verified.post_quantum else "no, the proof depends on classical keys"),
-        ]
-    )
-
-
 def draw_trust_updates(screen: Screen, results: Sequence[VerificationResult]) -> None:
     """Show the command that updates each trust file whose organization has a newer root of trust."""
     outdated = {
@@ -129,6 +99,12 @@ def revocations_line(context: TrustContext, *, at: datetime) -> tuple[Severity, 
 def verified_json(verified: VerificationResult) -> dict[str, object]:
     """Return the fields that ``verify --json`` prints for a verified release, except files and warnings."""
     release = verified.release
+    ceremony, revoked = release.commit.ceremony, {key.id for key in release.newest_policy.revoked_keys}
+    approvals = [
+        (signed.decision.signer, signed.key)
+        for signed in ceremony.decisions
+        if isinstance(signed.decision, Approval)
+    ]
     result: dict[str, object] = {
         "verified": True,
         "product": verified.product,
@@ -140,22 +116,17 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
         "revocations_known_until": plain(verified.revocations_known_until),
         "approvals": verified.approvals,
         "approval_keys": [
-            {"signer": name, "key": key.id, "key_kind": plain(KeyKind.of(key)), "is_revoked": is_revoked}
-            for name, key, is_revoked in _keys_of_approvals(verified)
+            {
+                "signer": name,
+                "key": key.id,
+                "key_kind": plain(KeyKind.of(key)),
+                "is_revoked": key.id in revoked,
+            }
+            for name, key in approvals
         ],
         "bundle": verified.bundle,
-        "policy": release.commit.ceremony.policy.digest,
+        "policy": ceremony.policy.digest,
     }
     if verified.copied_by:
         result |= {"platform_signed": verified.platform_signed, "release_key": verified.copied_by}
     return result
-
-
-def _keys_of_approvals(verified: VerificationResult) -> list[tuple[str, Key, bool]]:
-    """Return the signer and the key of every approval in the bundle, and whether the key was revoked."""
-    revoked = {key.id for key in verified.release.newest_policy.revoked_keys}
-    return [
-        (signed.decision.signer, signed.key, signed.key.id in revoked)
-        for signed in verified.release.commit.ceremony.decisions
-        if isinstance(signed.decision, Approval)
-    ]

@@ -124,7 +124,7 @@ def test_a_hostile_file_name_cannot_inject_terminal_escapes_or_check_marks(
 ) -> None:
     in_directory, beside = with_directory.put(f"dist/{name}", b"evil"), with_directory.put(name, GOOD)
     refused = with_directory.verify("dist")
-    accepted = with_directory.verify(f"'{beside.name}' --renamed --explain")
+    accepted = with_directory.verify(f"'{beside.name}' --renamed")
     in_directory.unlink()
     assert (refused.exit, accepted.exit) == (3, 0)
     assert (refused.err + accepted.out).replace("\n", "").isprintable()

@@ -60,7 +60,6 @@ def test_a_post_quantum_proof_is_reported_everywhere(hybrid: ConsumerDir) -> Non
 def test_a_classical_proof_is_mentioned_only_on_request(hybrid: ConsumerDir) -> None:
     hybrid.put(BUNDLE, hybrid.acme.release(ONE_CLASSICAL, by="rita/hybrid"))
     assert "quantum" not in hybrid.verify().text + verify_manifest(hybrid)
-    assert "post-quantum no," in hybrid.verify(f"{ARTIFACT} --explain").text
     assert hybrid.verify(f"{ARTIFACT} --json").json["post_quantum"] is False
     assert not verify_with_library(hybrid)
 
@@ -162,10 +161,6 @@ def test_the_kind_of_key_behind_each_approval_is_named(hybrid: ConsumerDir) -> N
         root=replace(acme.log.governance.root, signers=acme.log.governance.root.signers[:4]),
     )
     hybrid.put("status.json", acme.status())
-    assert (
-        "post-quantum security key, touched alice post-quantum software key bob, carol, dan "
-        "software key frank ? Each kind of key is what the policy lists"
-    ) in hybrid.verify(f"{ARTIFACT} --explain").text
     first, *_, last = hybrid.verify(f"{ARTIFACT} --json").json["approval_keys"]
     assert first == {
         "signer": "alice",

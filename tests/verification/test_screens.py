@@ -89,7 +89,7 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
     yield "Half a directory", 3, "alone"
     downloads.put("status.json", acme.status())
     acme.now += 12 * MINUTE
-    yield "Explained, with a passkey and a waiver", 0, f"{ARTIFACT} --explain"
+    yield "With a passkey and a waiver", 0, ARTIFACT
     downloads.put("alone/status.json", b"<html>")
     yield "A damaged status file in the directory", 7, f"alone/{ARTIFACT} --bundle {BUNDLE}"
     downloads.put("alone/status.json", b'{"load": 0.5}')

@@ -46,9 +46,9 @@ codes = [main.main([*line.split(), "--trust", "trust.json", "--at", at]) for lin
 print(verified.version, *map(int, codes))
 """
 EXIT_CODES: Final = {
-    "verify widget.tar.gz --explain": 0,
+    "verify widget.tar.gz": 0,
     "verify release --json": 0,
-    "verify --manifest list.json --junit report.xml": 0,
+    "verify --manifest list.json": 0,
     "verify other/widget.tar.gz --bundle widget@1.0.quorumseal.json": 3,
     "verify missing": 2,
     "trust update": 0,
