@@ -201,7 +201,7 @@ def _draw(
     draw_invitations(screen, people, "join")
     for name in sorted(policy.publishers & invitations.keys()):
         screen.line("This one is for a separate server, which will have your registry credentials.")
-        draw_invitations(screen, [invitations[name]], "join --new-key --no-passphrase")
+        draw_invitations(screen, [invitations[name]], "join --no-passphrase")
     screen.line()
     if oversize := find_people_warning(
         settings, None

@@ -46,7 +46,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 SSH_AGENT: Final = "ssh-agent:"
 SERVICES: Final = ("hv:", "awskms:", "gcpkms:", "azurekms:")
-_DEFAULT_SSH_KEY_FILES: Final = ("id_ed25519_sk", "id_ecdsa_sk", "id_ed25519", "id_ecdsa")
+
 _MAX_PASSPHRASE_TRIES: Final = 3
 
 
@@ -158,23 +158,6 @@ def add_second_key(source: str, directory: Path) -> str:
 def _new_second_key() -> MlDsaPrivateKey:
     # The seed must be random. If it were derived from the first key, breaking that key would reveal both.
     return MlDsaPrivateKey(os.urandom(SEED_BYTES))
-
-
-def find_own_keys() -> list[str]:
-    """Return the key sources of the user's existing SSH keys, from ``~/.ssh`` and from the ssh-agent.
-
-    If a key has a file, its source is the file's path, so the key can still sign without an ssh-agent.
-    """
-    in_agent = [key.public for key in list_agent_keys()]
-    sources: dict[PublicKey, str] = {}
-    for name in _DEFAULT_SSH_KEY_FILES:
-        with suppress(UserFacingError):
-            file = read_key_file(resolve_source(f"~/.ssh/{name}", Path()))
-            if file.public.is_plain or file.public in in_agent:
-                sources.setdefault(file.public, file.path)
-    for public in in_agent:
-        sources.setdefault(public, SSH_AGENT + public.ssh_fingerprint)
-    return list(sources.values())
 
 
 def _find_in_agent(fingerprint: str) -> PrivateKey | None:

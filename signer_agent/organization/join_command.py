@@ -71,9 +71,9 @@ administrator. If you have joined before, "join -" asks for a new invitation.
 If you interrupt this command, run it again to continue. After a recovery, it
 also lists what your copy of the log would lose, and asks you to agree.
 
-With --yes, it uses your existing SSH key, or creates a key if you have none.
---yes also requires --code. To get the code of the first policy without signing
-it, a script runs "join --yes --no-wait --json" for each initial signer."""
+The command creates a signing key, unless you name an existing one with --key.
+--yes requires --code. To get the code of the first policy without signing it,
+a script runs "join --yes --no-wait --json" for each initial signer."""
 
 _MAX_WAIT_SECONDS: Final = 3600
 _MAX_LINE_CHARS: Final = 4096

@@ -17,11 +17,9 @@ from quorumseal.keys.key_loader import (
     SSH_AGENT,
     add_second_key,
     create_key_file,
-    find_own_keys,
     read_public_key,
     resolve_source,
 )
-from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
@@ -81,7 +79,9 @@ def add_key_options(parser: ArgumentParser) -> None:
     """Add the options that select a signing key and its passphrase."""
     key, passphrase = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
     key.add_argument("--key", metavar="SOURCE", help="a key file, an ssh-add -l fingerprint, or ADDRESS#PEM")
-    key.add_argument("--new-key", action="store_true", help="create a key in the agent home directory")
+    key.add_argument(
+        "--new-key", action="store_true", help="create a key, even if an earlier attempt chose another"
+    )
     add_classical_option(parser)
     passphrase.add_argument("--passphrase-file", metavar="FILE", help="always read the passphrase from FILE")
     passphrase.add_argument("--no-passphrase", action="store_true", help="store a new key unencrypted")
@@ -93,13 +93,8 @@ def add_classical_option(parser: ArgumentParser) -> None:
 
 
 def choose_key(choice: KeyOptions, new_file: Path, screen: Screen, *, yes: bool) -> ChosenKey:
-    """Return the key that ``--key`` specifies, one of the user's SSH keys, or a new key in ``new_file``."""
-    own = [] if choice.is_new or choice.source else find_own_keys()
-    if own and is_forwarded():
-        warning = "Your ssh-agent is forwarded, so this computer's administrators can sign with your keys."
-        screen.say(Severity.WARNING, warning)
-    chosen = (own[0] if yes else _ask_which(own, screen)) if own else choice.source
-    if chosen is None:
+    """Return the key that ``--key`` specifies, or else a new key in ``new_file``."""
+    if (chosen := choice.source) is None:
         return make_key(choice, new_file)
     public = read_public_key(chosen)
     is_hardware = not public.is_plain or chosen.startswith((SSH_AGENT, *SERVICES))
@@ -132,16 +127,6 @@ def find_key(source: str) -> Key | None:
 def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
     """Sign an enrollment with each of the given keys, which proves that the sender has the private keys."""
     return join_envelopes(sign_payload(write_payload(enrollment), key) for key in keys)
-
-
-def _ask_which(sources: list[str], screen: Screen) -> str | None:
-    screen.line("Which key do you want to sign with?")
-    options = {str(number): source for number, source in enumerate(sources, start=1)}
-    screen.facts([*((number, shell_quote(source)) for number, source in options.items()), ("n", "a new key")])
-    answers = {**options, "": sources[0], "n": None}
-    while (answer := ask('Type a number or "n", or press Enter for key 1: ').lower()) not in answers:
-        pass
-    return answers[answer]
 
 
 def _wants_second_key(screen: Screen) -> bool:

@@ -117,7 +117,7 @@ def replace_lost_key(
         fetch_needs_signing_key(invitation, settings.read_certificate())
     screen.say(Severity.FACT, "This invitation replaces your signing key, once the administrators agree.")
     with undoing_refused_enrollment(agent.home, invitation, f"{file.name} *.second.key"):
-        choice = replace(choice, is_new=True, passphrase_file=settings.passphrase_file)
+        choice = replace(choice, passphrase_file=settings.passphrase_file)
         chosen = choose_key(choice, file, screen, yes=yes)
         enroll(agent, invitation, chosen.made or unlock_key(chosen.source, settings.passphrase_file))
     listed = keyring_of(agent.state.policy).keys_of(settings.name)

@@ -113,7 +113,6 @@ def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) ->
     follows = (agent.state.policy.digest if options.spare else current.id).partition(":")[2][:8]
     choice = KeyOptions(
         source=resolve_source(options.key, Path.cwd()) if options.key else options.key,
-        is_new=True,
         is_classical=options.classical,
         passphrase_file=agent.settings.passphrase_file,
         no_passphrase=options.no_passphrase,

@@ -8,7 +8,6 @@ from quorumseal.errors import UserFacingError
 from quorumseal.keys import key_loader
 from quorumseal.keys.key_loader import (
     create_key_file,
-    find_own_keys,
     open_key,
     open_unencrypted_key,
     read_public_key,
@@ -99,13 +98,6 @@ def test_a_corrupted_key_file_never_causes_an_unexpected_exception(tmp_path: Pat
                 file.write_bytes(damaged)
                 with suppress(UserFacingError):
                     open_key(str(file), lambda: b"secret")
-
-
-def test_the_default_ssh_key_is_found_without_an_ssh_agent(tmp_path: Path) -> None:
-    (tmp_path / ".ssh").mkdir()
-    assert find_own_keys() == []
-    source = make_key(tmp_path / ".ssh" / "id_ed25519", passphrase="secret")
-    assert find_own_keys() == [source]
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.errors import UserFacingError
-from quorumseal.keys.key_loader import find_own_keys, open_key, read_public_key
+from quorumseal.keys.key_loader import open_key, read_public_key
 from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import Scheme
@@ -22,13 +22,17 @@ def scheme_that_signs(source: str) -> Scheme:
     return public.scheme
 
 
+def list_sources() -> list[str]:
+    return [f"ssh-agent:{key.public.ssh_fingerprint}" for key in list_agent_keys()]
+
+
 @pytest.mark.parametrize(("kind", "scheme"), [("ed25519", Scheme.ED25519), ("ecdsa", Scheme.ECDSA_P256)])
 def test_the_ssh_agent_signs_with_a_key_selected_by_fingerprint_or_by_file(
     ssh_agent: Path, kind: str, scheme: Scheme
 ) -> None:
     file = make_key(ssh_agent / "key", kind, "secret")
     add_to_agent(ssh_agent, "secret", file, make_key(ssh_agent / "rsa", "rsa", "", "-b", "1024"))
-    (source,) = find_own_keys()
+    (source,) = list_sources()
     assert source.removeprefix("ssh-agent:") in run("ssh-add", "-l")
     assert scheme_that_signs(source) == scheme_that_signs(file) == scheme
 
@@ -68,7 +72,7 @@ def test_a_pkcs11_token_signs_through_the_ssh_agent(ssh_agent: Path) -> None:
     for words in "--init-token --free --so-pin=123456", f"--import={file} --token=alice --id=01":
         run("softhsm2-util", *words.split(), "--label=alice", "--pin=123456")
     add_to_agent(ssh_agent, "123456", "-s", SOFTHSM)
-    assert [scheme_that_signs(source) for source in find_own_keys()] == [Scheme.ECDSA_P256]
+    assert [scheme_that_signs(source) for source in list_sources()] == [Scheme.ECDSA_P256]
 
 
 def signature_answer(bare: bytes) -> bytes:

@@ -115,7 +115,7 @@ class Story:
                 computers.fail(f"{_OPERATOR}-service")
             time.sleep(_POLL_SECONDS)
         invitations = json.loads(created)["invitations"]
-        enroll = "--new-key", "--no-passphrase", "--yes", "--no-wait", "--json"
+        enroll = "--no-passphrase", "--yes", "--no-wait", "--json"
         enrolled = computers.run_together(
             {name: ["join", line, *enroll] for name, line in invitations.items()}
         )

@@ -33,7 +33,7 @@ def test_initial_signers_join_with_existing_keys_and_can_resume_an_unfinished_jo
     lines, own = invite_two(team), team.computer("alice") / ".ssh" / "id_ed25519"
     own.parent.mkdir()
     make_key(own)
-    waiting = team.run("alice", f"join {lines['alice']} --yes --no-wait --json").json
+    waiting = team.run("alice", f"join {lines['alice']} --key {own} --yes --no-wait --json").json
     assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
     (second_key_file,) = (team.computer("alice") / ".quorumseal").glob("*.second.key")
     public = read_public_key(str(second_key_file))
