@@ -64,6 +64,8 @@ def run(options: Options) -> int:
         packed = AuditContext(audit.replay, audit.period, audit.fetch)
         check_split_view_proofs(packed, audit.split_views.values(), "this copy")
         _write(packed, directory)
+        # The result must describe the pack, even if the coordinator would now send what it withheld before.
+        audit.fetch, audit.has_missing_attachments = None, packed.has_missing_attachments
         omitted = [violation for violation in audit.violations if violation not in packed.violations]
         audit.gaps += [f"Not included in the pack: {violation.message}" for violation in omitted]
         summary, code = summarize(audit), exit_code_for_gaps(audit)

@@ -124,9 +124,9 @@ class AuditContext(AuditScope):
     def attachments(self, digests: Collection[str]) -> dict[str, Attachment]:
         """Return the available attachments by digest, and mark them for inclusion in an audit pack."""
         self._fetch_missing(digests)
-        self.has_missing_attachments |= any(map(self.is_omitted, digests))
-        found = ((digest, self.store.use_attachment(digest)) for digest in digests)
-        return {digest: attachment for digest, attachment in found if attachment is not None}
+        found = {digest: self.store.use_attachment(digest) for digest in digests if digest}
+        self.has_missing_attachments |= None in found.values()
+        return {digest: attachment for digest, attachment in found.items() if attachment is not None}
 
     def is_omitted(self, digest: str | None) -> bool:
         return self._is_partial and bool(digest) and not self.store.has_attachment(digest or "")

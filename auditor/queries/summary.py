@@ -13,7 +13,6 @@ from quorumseal.frozen import Frozen, Plain, plain
 from quorumseal.record.severity import Severity
 from quorumseal.statements.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
-from quorumseal.terminal.times import time_text
 
 LIMITS: Final = (
     "what the coordinator refused or dropped, such as a rejection (ask the signers)",
@@ -61,11 +60,16 @@ def run_exception_queries(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
 
 def find_gaps(audit: AuditContext) -> list[str]:
     """Return the reasons why the results of the queries that have run so far may be incomplete."""
-    since, until, gaps = audit.period.since, audit.period.until, [*audit.gaps]
-    if any(instant is not None and audit.at < instant for instant in (since, until)):
-        gaps.append(f"The log ends on {time_text(audit.at)}, before the end of the audit period")
+    gaps, covered = [*audit.gaps], audit.witnessed_until
+    # The log's key alone can append entries with any date, so only a cosignature proves completeness.
+    if any(
+        bound and (covered is None or covered < bound) for bound in (audit.period.since, audit.period.until)
+    ):
+        gaps.append(
+            "No witness has cosigned this log since the end of the audit period, so the log may be cut short"
+        )
     if audit.has_missing_attachments:
-        problem = "This copy lacks some findings or comments, so warnings may be missed"
+        problem = "This copy lacks some findings, comments, or evidence, so warnings may be missed"
         gaps.append(f"{problem}. Use an audit pack that a member exported while online")
     if any(violation.code in ("fork", "policy-fork") for violation in audit.violations):
         gaps.append("The log has more than one history, and this audit covers only one of them")

@@ -10,6 +10,7 @@ from quorumseal.errors import CoordinatorError
 from quorumseal.frozen import replace
 from quorumseal.rpc.transfer_files import write_transfer_file
 from quorumseal.rpc.transport import LogPage
+from quorumseal.statements.attachments import Attachment
 from tests.harness.cli_org import CliOrg
 from tests.harness.in_memory_org import ROOT, witnessed_log
 
@@ -73,3 +74,15 @@ def test_an_export_of_one_side_of_a_split_view_is_not_reported_as_a_success(peop
     write_transfer_file("real", people.org.export())
     people.run("alice", "audit export pack --log fork --against real", exit_code=7)
     assert "proves a split view" in people.run("alice", "audit export again --log pack", exit_code=7).text
+
+
+def test_an_export_is_incomplete_if_the_coordinator_withheld_findings_while_the_pack_was_written(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    people.org.signs_findings = True
+    people.org.release("2.0")
+    answers = iter([dict[str, Attachment]()])
+    monkeypatch.setattr(people.link, "get_attachments", lambda _: next(answers, people.org.attachments))
+    answer = people.run("alice", "audit export pack --json", exit_code=7).json
+    packed = json.loads((people.directory / "pack/summary.json").read_text())
+    assert answer["counts"]["missing"] == packed["counts"]["missing"] == 2

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A pack's author, or the holder of the log's key, cannot obtain a clean audit by leaving something out."""
+
+import shutil
+from collections.abc import Callable
+from copy import deepcopy
+from pathlib import Path
+
+import pytest
+
+from auditor.log_source import _replay
+from auditor.log_verification.context import AuditContext
+from auditor.pack import read_manifest, read_pack, write_pack
+from quorumseal.frozen import replace
+from quorumseal.rpc.transfer_files import write_transfer_file
+from quorumseal.statements.attachments import Attachment
+from tests.auditor.harness import auditable_org, check, export_for_audit, run
+from tests.harness.documents import DAY
+from tests.harness.findings import SCRIPT
+
+
+def drop_attachments(root: str, is_dropped: Callable[[Attachment], bool]) -> None:
+    """Remove attachments from the pack, and regenerate its other files to match."""
+    items = [item for item in read_pack("pack") if not (isinstance(item, Attachment) and is_dropped(item))]
+    period = read_manifest("pack").period
+    shutil.rmtree("pack")
+    Path("pack").mkdir()
+    with _replay(items, "pack", root) as replay:
+        write_pack(AuditContext(replay, period), Path("pack"))
+
+
+def test_a_pack_that_lacks_findings_from_before_its_period_is_incomplete() -> None:
+    org = auditable_org()
+    request, notes = org.submit_request(), org.decision_notes(SCRIPT)
+    org.approve(request, "alice", notes=notes)
+    org.wait(DAY)
+    org.approve(request, "carol")
+    org.cosign_checkpoint()
+    run(f"audit export pack --since 2024-01-09 --log {export_for_audit(org)}")
+    assert run("audit check pack --trust trust.json").exit == 3
+    drop_attachments(org.trust.root, lambda attachment: attachment.digest == notes["findings"])
+    answer = run("audit check pack --trust trust.json")
+    assert (answer.exit, "This copy lacks some findings" in answer.text) == (7, True)
+
+
+@pytest.mark.parametrize("command", ["query warnings", "query approvals --csv", "export again"])
+def test_every_command_calls_a_pack_without_its_findings_incomplete(command: str) -> None:
+    org = auditable_org()
+    org.approve(org.submit_request(), notes=org.decision_notes(SCRIPT))
+    org.cosign_checkpoint()
+    run(f"audit export pack --log {export_for_audit(org)}")
+    drop_attachments(org.trust.root, lambda _: True)
+    assert run(f"audit {command} --log pack --trust trust.json").exit == 7
+
+
+def test_entries_that_no_witness_has_cosigned_do_not_cover_a_period() -> None:
+    org = auditable_org()
+    org.release("1.0")
+    forged = deepcopy(org)
+    org.wait(DAY)
+    org.release("2.0", action="break-glass")
+    for history in org, forged:
+        for _ in range(25):
+            history.wait(DAY)
+    org.trust = replace(org.trust, oldest_policy=org.state.policy.digest)
+    period = "--since 2024-01 --until 2024-01"
+    assert check(org, period).exit == 3
+    write_transfer_file("forged", forged.export())
+    answer = run(f"audit check forged --trust trust.json {period}")
+    assert (answer.exit, "No witness has cosigned this log since" in answer.text) == (7, True)
