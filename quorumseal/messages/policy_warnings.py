@@ -71,6 +71,8 @@ NOTICE_TEMPLATES: Final = {
     "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",
     "requests_ended": "The new policy ends the request for {releases:releases}, which cannot be resumed. "
     "Someone must then make a new request, and collect all approvals again.",
+    "emergencies_ended": "The new policy ends the emergency request for {releases:releases}. Someone must "
+    'then run "quorumseal break-glass" again, and collect its approvals again.',
     "no_spare_administrator": "No administrator is left to spare. If {names:or} leaves or loses their "
     "keys, the policy can never be changed again.",
     "absence_not_covered": "A regular release of {products:products} is not possible if {names:or} is "

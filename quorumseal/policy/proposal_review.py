@@ -73,6 +73,9 @@ def review_change(
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
     ended = _open_releases(proposal, context, can_resume=False)
+    urgent = {
+        own.release for own in state.open_ceremonies.values() if own.request.action is Action.BREAK_GLASS
+    }
     absences = [*_warn_of_absences(state.policy, policy)]
     existing_warnings = find_warnings(state.root, state.policy, at=at)
     existing_warnings += [replace(absence, kind="indispensable_approvers") for absence in absences]
@@ -99,6 +102,7 @@ def review_change(
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
             *find_release_key_warnings(state.policy, policy),
             *([notice("requests_ended", releases=ended)] if ended else []),
+            *([notice("emergencies_ended", releases=sorted(urgent))] if urgent else []),
             *absences,
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
             *([notice("no_spare_administrator", names=necessary)] if leaves_no_spare else []),

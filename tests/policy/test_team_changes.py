@@ -302,7 +302,7 @@ def test_the_summary_of_a_proposal_shows_no_fingerprint() -> None:
     assert not any(fingerprint(key(label)) in summary for label in ("eve", "bob/2", "bob/2/witness"))
 
 
-def test_the_review_names_each_interrupted_release_once_and_does_not_count_an_emergency() -> None:
+def test_the_review_names_each_interrupted_release_once_and_says_that_an_emergency_ends() -> None:
     org = org_from_file(FILE.replace('requesters = ["managers"]', 'requesters = ["everyone"]'))
     for name, version in ("rita", "1.0"), ("bob", "1.0"), ("bob", "2.0"):
         org.submit_request(name, version=version)
@@ -310,7 +310,10 @@ def test_the_review_names_each_interrupted_release_once_and_does_not_count_an_em
     org.submit_request("rita", "break-glass", "3.0", product="gadget", notes=org.request_notes("Outage."))
     review = reviewed(org, draft_edit(org, renew=True))
     assert notice_texts(review.consequences) == ["The new policy interrupts these open requests: widget@1.0."]
-    assert review.warnings == ()
+    [warning] = notice_texts(review.warnings)
+    assert (
+        'ends the emergency request for gadget@3.0. Someone must then run "quorumseal break-glass"' in warning
+    )
 
 
 def test_the_review_warns_that_a_departure_ends_the_requests_of_the_person_who_leaves() -> None:
