@@ -268,14 +268,25 @@ def test_identical_changes_are_shown_once_and_code_comes_before_tests_and_metada
     change = python_diff(tmp_path, {**code, "tests/test_a.py": "test\n"}, code)
     assert [(file.name, file.same_as) for file in change.files if not file.warnings] == [
         ("widget-1.1.tar.gz: widget/a.py", None),
+        ("widget-1.1.whl: widget/a.py", "widget-1.1.tar.gz: widget/a.py"),
         ("widget-1.1.tar.gz: pyproject.toml", None),
         ("widget-1.1.tar.gz: tests/test_a.py", None),
-        ("widget-1.1.whl: widget/a.py", "widget-1.1.tar.gz: widget/a.py"),
         ("widget-1.1.tar.gz: PKG-INFO", None),
         ("widget-1.1.whl: widget.dist-info/METADATA", "widget-1.1.tar.gz: PKG-INFO"),
     ]
     text = draw_terminal_diff(change, OutputStyle())
     assert "The same lines are shown under widget-1.1.tar.gz: widget/a.py" in text
+
+
+def test_a_copy_that_is_named_like_metadata_does_not_move_code_to_the_end(tmp_path: Path) -> None:
+    files = {
+        "widget/a.py": "a\n",
+        "README": "text\n",
+        "widget/b.py": "steal()\n",
+        "docs/PKG-INFO": "steal()\n",
+    }
+    text = draw_terminal_diff(python_diff(tmp_path, files, {"widget/a.py": "a\n"}), OutputStyle())
+    assert text.index("steal()") < text.index("│ text")
 
 
 @pytest.mark.parametrize("in_source", ["a\n", "b\n"], ids=["unchanged", "changed harmlessly"])
