@@ -98,7 +98,7 @@ def check_token(
     """
     push = open_token(token, keys, settings, params.organization, params.product, params.version, at=at)
     if push.audience != params.audience:
-        raise _error("aud", "The token was issued for other files, evidence, or URLs")
+        raise _error("aud", "The token was issued for other files or evidence, or for another ticket")
     return push
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal approve``, which reviews a request and signs an approval."""
 
+import os
 from argparse import ArgumentParser
 from typing import Final
 
@@ -67,9 +68,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     arguments = [*filter(None, [options.release]), *options.files]
     # With --yes, a reason would accept the critical findings of releases that the signer has not even named.
-    if options.reapprove and (options.request or options.reason):
-        reason = "--reapprove applies to all affected requests, so it does not accept --request or --reason"
-        raise UserFacingError("usage.arguments", reason, "Omit the option, or approve one release at a time.")
+    if options.reapprove and (options.request or options.reason or not all(map(os.path.isdir, arguments))):
+        reason = (
+            "--reapprove covers many requests, so it accepts directories, but no file, --request, or --reason"
+        )
+        raise UserFacingError("usage.arguments", reason, "Omit it, or approve one release at a time.")
     release = parse_release(arguments.pop(0)) if arguments and not options.reapprove else None
     if release is None and not options.reapprove and (options.yes or options.request):
         reason = "--yes and --request need a release, so that a script cannot approve whatever is waiting"

@@ -122,3 +122,15 @@ def test_running_reapprove_twice_across_an_air_gap_requests_each_release_once(ro
         robbed.run("rita", "request --reapprove --yes --from log.transfer --out signed.transfer")
     robbed.run("bob", "submit signed.transfer")
     assert open_versions(robbed) == ["2.0", "3.0"]
+
+
+def test_a_file_is_refused_because_it_would_be_compared_with_every_release(robbed: CliOrg) -> None:
+    robbed.run("rita", "request --reapprove --yes")
+    robbed.build(b"2.0", "widget-2.tgz")
+    assert "accepts directories" in robbed.run("alice", "approve --reapprove widget-2.tgz", exit_code=2).text
+
+
+def test_an_approver_is_told_who_first_requested_a_release_that_may_be_an_attackers(robbed: CliOrg) -> None:
+    robbed.run("rita", "request --reapprove --yes")
+    shown = robbed.run("alice", "approve --reapprove", "", "", exit_code=3).text
+    assert "widget 2.0, which rita first requested, depended on a revoked key" in shown

@@ -9,7 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.statements.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer
+from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer, subject
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, SETTINGS
 from tests.harness.keys import key
 
@@ -322,3 +322,31 @@ def test_air_gapped_signers_resume_and_renew_once(approved: CliOrg) -> None:
             approved.run(who, f"{command} --reapprove --yes --from log.transfer --out {who}.transfer")
         approved.run("bob", f"submit {who}.transfer")
     assert (len(approved.ceremony_states()), approved.signers()) == (2, ["alice"])
+
+
+def test_an_interrupted_request_for_other_files_does_not_block_a_ratification(people: CliOrg) -> None:
+    people.org.submit_request(by="rita", artifacts=(subject(content=b"first try"),))
+    people.org.change()
+    people.org.release(action="break-glass")
+    people.run("rita", "request widget@1.0 --yes")
+    assert people.ceremony_states()[-1].request.artifacts == (subject(),)
+
+
+def test_resuming_a_request_shows_its_files_and_warns_of_its_lift(people: CliOrg) -> None:
+    people.org.release()
+    people.org.release(action="revoke")
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --lift --yes")
+    people.org.change()
+    shown = people.run("rita", "request widget@1.0", "yes").text
+    assert people.ceremony_states()[-1].request.lifts
+    assert f"Files {ARTIFACT} ! The request lifts a revocation" in shown
+
+
+def test_the_json_of_a_renewed_revocation_says_that_it_is_not_confirmed(people: CliOrg) -> None:
+    people.org.release()
+    request = people.org.submit_request("rita", "revoke")
+    people.run("alice", f"approve widget@1.0 --yes --request {request.digest}")
+    people.org.change()
+    people.run("carol", f"approve widget@1.0 --yes --request {people.org.resume(request).digest}")
+    answer = people.run("alice", "approve --reapprove --yes --json").json
+    assert (answer["confirmed"], bool(answer["unconfirmed"])) == (False, True)
