@@ -51,7 +51,8 @@ def evaluate_check(
 ) -> CheckResult:
     """Return the result of the ``tests`` check or the ``vulnerabilities`` check."""
     reports = evidence.of_kind(check)
-    results = [_evaluate_report(report, artifacts, at) for report in reports]
+    has_sbom = any(report.count for report in evidence.of_kind(EvidenceKind.OTHER))
+    results = [_evaluate_report(report, artifacts, at, has_sbom=has_sbom) for report in reports]
     unknown = [*_list_gaps(reports, artifacts), *evidence.unread]
     return _choose_worst([*results, *(CheckResult(CheckOutcome.UNKNOWN, text) for text in unknown)])
 
@@ -61,26 +62,27 @@ def count_tests(evidence: Evidence) -> int:
     return sum(report.count for report in evidence.of_kind(EvidenceKind.TESTS))
 
 
-def _evaluate_report(report: EvidenceReport, artifacts: Artifacts, at: datetime) -> CheckResult:
+def _evaluate_report(
+    report: EvidenceReport, artifacts: Artifacts, at: datetime, *, has_sbom: bool
+) -> CheckResult:
     outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
     text = report.text
     if report.about and not any(report.about & digests for digests in artifacts.values()):
         outcome, text = CheckOutcome.FAIL, f"the report names no file of this release by its hash: {text}"
     elif report.topic is EvidenceKind.VULNERABILITIES and report.passed:
-        outcome, caveat = _assess_scan_quality(report, at)
+        outcome, caveat = _assess_scan_quality(report, at, has_sbom=has_sbom)
         text += caveat
     return CheckResult(outcome=outcome, text=text, details=report.details)
 
 
-def _assess_scan_quality(report: EvidenceReport, at: datetime) -> tuple[CheckOutcome, str]:
+def _assess_scan_quality(report: EvidenceReport, at: datetime, *, has_sbom: bool) -> tuple[CheckOutcome, str]:
     """Downgrade a passing scan that is undated, stale, or empty. Return the outcome and text to append."""
     if report.made_at is None or report.made_at > at + _MAX_CLOCK_DIFFERENCE:
         return CheckOutcome.UNKNOWN, ", but the scan has no valid database date"
     if at - report.made_at > MAX_SCAN_AGE:
         return CheckOutcome.FAIL, f", but the database is from {report.made_at:%Y-%m-%d}. Ask for a new scan"
-    if not report.count:
-        advice = "Ask for a Trivy scan with --list-all-pkgs"
-        return CheckOutcome.UNKNOWN, f", but nothing shows that any package was scanned. {advice}"
+    if not (report.count or has_sbom):
+        return CheckOutcome.UNKNOWN, ", but nothing shows that any package was scanned. Ask for an SBOM"
     return CheckOutcome.PASS, ""
 
 

@@ -84,7 +84,8 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
             "no valid database date",
         ),
         ("it looked at nothing", HOLES, [CLEAN], UNKNOWN, "nothing shows that any package"),
-        ("another file lists packages", HOLES, [CLEAN, SBOM], UNKNOWN, "nothing shows"),
+        ("an SBOM lists no package", HOLES, [CLEAN, SBOM], UNKNOWN, "nothing shows"),
+        ("an SBOM lists packages", HOLES, [CLEAN, replace(SBOM, count=3)], PASS, "none known"),
         ("at packages", HOLES, [replace(CLEAN, count=12)], PASS, "none known"),
     ],
 )

@@ -49,6 +49,12 @@ def read(document: object) -> EvidenceReport:
         (b"%PDF-1.7", EvidenceKind.OTHER, None, ""),
         ({"payloadType": "application/json", "payload": "?"}, EvidenceKind.OTHER, None, ""),
         (GRYPE, SCAN, True, "no known vulnerabilities"),
+        (
+            GRYPE | {"source": {"type": "file"}},
+            SCAN,
+            None,
+            "nothing found, but Grype may not have unpacked the file",
+        ),
         (GRYPE | {"matches": [match("CVE-1", "Medium")] * 2}, SCAN, True, "2 medium"),
         (
             GRYPE | {"matches": [match("CVE-1", "Low"), match("CVE-2", "Critical")]},
@@ -287,3 +293,15 @@ def test_every_attestation_in_a_file_with_several_is_read() -> None:
 def test_a_file_with_an_empty_list_of_attestations_is_unreadable() -> None:
     evidence = read_evidence({"a.json": b'{"attestations": []}'})
     assert (evidence.reports, evidence.unread) == ((), ("a.json: the file contains no reports",))
+
+
+@pytest.mark.parametrize(
+    ("document", "count"),
+    [
+        ({"bomFormat": "CycloneDX", "components": [{}, {}]}, 2),
+        ({"spdxVersion": "SPDX-2.3", "packages": [{}]}, 1),
+        ({"components": [{}], "packages": [{}]}, 0),
+    ],
+)
+def test_only_an_sbom_has_its_packages_counted(document: object, count: int) -> None:
+    assert (read(document).topic, read(document).count) == (EvidenceKind.OTHER, count)

@@ -132,5 +132,5 @@ def test_a_file_is_refused_because_it_would_be_compared_with_every_release(robbe
 
 def test_an_approver_is_told_who_first_requested_a_release_that_may_be_an_attackers(robbed: CliOrg) -> None:
     robbed.run("rita", "request --reapprove --yes")
-    shown = robbed.run("alice", "approve --reapprove", "", "", exit_code=3).text
+    shown = robbed.run("alice", "approve --reapprove", exit_code=3).text
     assert "widget 2.0, which rita first requested, depended on a revoked key" in shown
