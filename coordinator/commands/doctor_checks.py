@@ -15,7 +15,6 @@ from coordinator.commands.invitations import address_for_jobs
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.operator_changes import read_pending
 from coordinator.process.server_certificate import ServerTls, read_tls
-from coordinator.server.bootstrap import find_people_warning
 from coordinator.server.database_checks import check_database
 from coordinator.server.monitoring_server import Health, fetch_health
 from coordinator.server.progress import LOW_FREE_BYTES, find_expiry_warning, nearest_existing
@@ -189,8 +188,6 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         coordinators = storage.coordinators()
         if storage.engines.postgresql:
             yield from _examine_replication(storage)
-    if oversize := find_people_warning(settings, state):
-        yield warning(*oversize)
     if state is None:
         yield _check_initial_setup(settings, pending)
         return

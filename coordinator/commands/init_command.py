@@ -19,7 +19,7 @@ from coordinator.commands.new_data_dir import (
     open_unused_database,
     write_new_file,
 )
-from coordinator.server.bootstrap import find_people_warning, read_policy_file, store_first_policy_draft
+from coordinator.server.bootstrap import read_policy_file, store_first_policy_draft
 from coordinator.server.settings import (
     DEFAULT_PORT,
     POLICY_FILE,
@@ -203,8 +203,4 @@ def _draw(
         screen.line("This one is for a separate server, which will have your registry credentials.")
         draw_invitations(screen, [invitations[name]], "join --no-passphrase")
     screen.line()
-    if oversize := find_people_warning(
-        settings, None
-    ):  # This comes last, so that invitations cannot hide it.
-        screen.say(Severity.WARNING, ". ".join(oversize))
     screen.command("Start the coordinator before they join:", directory.command("coordinator run"))

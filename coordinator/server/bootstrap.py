@@ -2,7 +2,6 @@
 """Loads ``policy.toml`` from the data directory as the draft of the policy that the initial signers sign."""
 
 from datetime import UTC, datetime
-from typing import Final
 
 from coordinator.membership.operator_changes import store_bootstrap_config
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
@@ -11,12 +10,9 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.kernel.signers import Key
 from quorumseal.policy.bootstrap import preview_first_policy, read_initial_signers
 from quorumseal.policy.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
-from quorumseal.replay.log_state import LogState
 from quorumseal.rules.proposals import check_size
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote
-
-SUPPORTED_PEOPLE: Final = 100
 
 
 def origin_of(organization: str, first_key: Key) -> str:
@@ -50,13 +46,3 @@ def store_first_policy_draft(transaction: Transaction, settings: CoordinatorSett
     log_key = settings.public_log_keys()[0]
     store_bootstrap_config(transaction, policy_file, origin=origin_of(organization, log_key), log_key=log_key)
     return initial_signers
-
-
-def find_people_warning(settings: CoordinatorSettings, state: LogState | None) -> tuple[str, str] | None:
-    """Return a problem and its fix if the active or the drafted policy has more people than we support."""
-    people = sum(not signer.machine for signer in state.policy.signers) if state else 0
-    if state is None and (draft := settings.directory.path / POLICY_FILE).exists():
-        people = len(read_policy_config(read_policy_file(str(draft))).people)
-    problem = f"The policy has {people} people, but an organization supports up to {SUPPORTED_PEOPLE} people"
-    fix = "Create one organization for each product line, as docs/how-to/sizing.md explains."
-    return (problem, fix) if people > SUPPORTED_PEOPLE else None

@@ -170,13 +170,6 @@ def policy_of(people: int, administrators: int) -> str:
     return "coordinator init acme --policy big.toml --listen 127.0.0.1:0"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("people", [100, 101, 300])
-def test_init_and_doctor_warn_about_too_many_people_before_anyone_enrolls(people: int) -> None:
-    for shown in (run_operator_command(policy_of(people, 7)), run_operator_command("doctor", exit_code=3)):
-        assert ("supports up to 100 people" in " ".join(shown.text.split())) == (people > 100)
-
-
 @pytest.mark.parametrize(("people", "administrators", "limit"), [(65, 65, "at most 64"), (1001, 7, "1,?000")])
 def test_init_refuses_a_policy_that_could_never_be_adopted(
     people: int, administrators: int, limit: str
