@@ -14,14 +14,13 @@ from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.platforms.programs import DEFAULT_EDITOR, split_command
 from quorumseal.policy.fingerprints import read_fingerprint
-from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.policy_config import PolicyConfig, policy_config_of
 from quorumseal.policy.policy_edits import PolicyEditOptions, draft_change, select_enrollments
 from quorumseal.policy.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
 from quorumseal.policy.policy_file_writer import write_policy_config
 from quorumseal.policy.proposal_checks import check_change
 from quorumseal.policy.retirement import draft_new_log, select_retired
-from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.rules.proposals import Enrollment
 from quorumseal.system.files import read_bytes, remove_file, replace_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
@@ -120,7 +119,9 @@ def run(options: Options) -> int:
         edited = _edit(agent, config) if has_no_edits and not copies else None
         file = edited or options.file
         try:
-            config = config if file is None else read_policy_file(file, config)
+            if file is not None:
+                text = read_bytes(file, MAX_POLICY_FILE_BYTES).decode(errors="replace")
+                config = read_policy_config(text, file, current=config)
             if copies:
                 config = replace(config, settings=replace(config.settings, shipped=next(iter(copies))))
                 edit_options = replace(edit_options, shipped_copies=copies)
@@ -137,37 +138,6 @@ def run(options: Options) -> int:
     return exit_code
 
 
-def read_policy_file(path: str, current: PolicyConfig | None = None) -> PolicyConfig:
-    """Read a ``policy.toml`` file. Whatever it omits from ``[root]`` is taken from ``current``."""
-    text = read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace")
-    return read_policy_config(text, path, current=current)
-
-
-def draft_checked(
-    agent: Agent,
-    config: PolicyConfig,
-    options: PolicyEditOptions,
-    context: PolicyContext,
-    enrollments: Sequence[Enrollment] | None = None,
-) -> Proposal:
-    """Draft a proposal, and apply the same checks to it that the other administrators will apply.
-
-    By default, the draft uses the pending enrollments of the signers whom the change names.
-    """
-    if config.organization != (joined := context.state.root.organization):
-        reason = f"The policy file is for {config.organization}, but you are a member of {joined}"
-        command = agent.home.command("policy show --toml")
-        raise UserFacingError(
-            "policy.incorrect", reason, "To print your current policy, run:", command=command
-        )
-    if enrollments is None:
-        pending = proposals.open_enrollments(agent.transport.get_pending(), context.state)
-        enrollments = select_enrollments(pending, config, options, context)
-    proposal = draft_change(config, options, enrollments, context, at=now())
-    check_change(proposal, context, at=now())
-    return proposal
-
-
 def propose(
     agent: Agent,
     config: PolicyConfig,
@@ -176,9 +146,23 @@ def propose(
     *,
     as_json: bool,
 ) -> int:
-    """Propose and sign a change, or sign another administrator's proposal of exactly the same change."""
+    """Propose and sign a change, or sign another administrator's proposal of exactly the same change.
+
+    By default, the change uses the pending enrollments of the signers whom it names.
+    """
     context = proposals.read_policy_context(agent)
-    state, proposal = context.state, draft_checked(agent, config, options, context, enrollments)
+    state = context.state
+    if config.organization != (joined := state.root.organization):
+        reason = f"The policy file is for {config.organization}, but you are a member of {joined}"
+        command = agent.home.command("policy show --toml")
+        raise UserFacingError(
+            "policy.incorrect", reason, "To print your current policy, run:", command=command
+        )
+    if enrollments is None:
+        pending = proposals.open_enrollments(agent.transport.get_pending(), state)
+        enrollments = select_enrollments(pending, config, options, context)
+    proposal = draft_change(config, options, enrollments, context, at=now())
+    check_change(proposal, context, at=now())  # The other administrators will apply the same checks.
     if not options.renew and not proposals.changes_in(proposal, state):
         reason = "The new policy would be the same as the current policy"
         command = agent.home.command("policy show")
