@@ -7,6 +7,6 @@ It prevents nothing, and it signs nothing.
 One check (``check``) has five steps. First, the ``readers`` list the ``items`` at each location, through the
 ``fetcher``. Second, ``organization`` and ``approvals`` read the log. Third, the ``ledger`` adds the items
 that earlier checks saw, so that an attacker gains nothing by removing one. Fourth, ``downloads`` fetches the
-items that a listing does not describe well enough. Fifth, ``findings`` judges each item, and ``advice`` adds
-the commands that limit the damage. ``command`` runs one check, and ``watcher`` runs one every minute.
+items that a listing does not describe well enough. Fifth, ``findings`` judges each item, and ``advice`` says
+how to limit the damage. ``command`` runs one check, and ``watcher`` runs one every minute.
 """

@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs one check of all locations in an organization's policy."""
+"""Runs one check of all locations in an organization's policy, and reads the monitor's settings."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Final
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.entries import Revocation
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.severity import Severity
 from quorumseal.statements.shipped_list import ShippedList
+from quorumseal.system.settings import reading_settings
 from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import advise
 from signer_agent.monitor.approvals import Release, ReleaseReader, active_revocations
@@ -39,7 +42,6 @@ from signer_agent.monitor.organization import (
     sync_finding,
 )
 from signer_agent.monitor.readers import MAX_ITEMS, describe_error, read_location
-from signer_agent.monitor.settings import read_monitor_settings
 
 _MAX_THREADS: Final = 64
 
@@ -152,18 +154,38 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
         yield Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)
     # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
     for row in sorted(rows, key=lambda row: row.reason != NOT_APPROVED)[::-1]:
-        if problem := find_problem(row, same_name := by_name[row.seen.item.name], served):
+        if problem := find_problem(row, by_name[row.seen.item.name], served):
             severity, predicate = problem
-            advice, commands = advise(row, judge, same_name) if severity is Severity.CRITICAL else ("", ())
             yield Finding(
                 severity,
                 f"{subject_of(row)} {predicate}",
                 message=f"{subject_of(row, for_message=True)} {predicate}",
                 key=row.seen.item.fingerprint,
                 is_removed=not row.seen.is_served,
-                advice=advice,
-                commands=commands,
+                advice=advise(row) if severity is Severity.CRITICAL else "",
             )
+
+
+class MonitorSettings(Frozen):
+    """The ``[monitor]`` table of ``agent.toml``. The heartbeat URL is usually a secret."""
+
+    heartbeat: Hidden[str]
+    interval_seconds: int
+    token_files: Mapping[str, Path]
+
+
+def read_monitor_settings(context: AgentContext) -> MonitorSettings:
+    """Read the ``[monitor]`` table, in which everything is optional."""
+    with reading_settings(context.settings_file, "monitor") as fields:
+        fields.require_known("heartbeat", "interval_seconds", "token_files")
+        files = fields.object("token_files") if "token_files" in fields else FieldReader({})
+        has_interval = "interval_seconds" in fields
+        interval = fields.integer("interval_seconds", at_least=1, at_most=3600) if has_interval else 60
+        return MonitorSettings(
+            heartbeat=fields.text("heartbeat") if "heartbeat" in fields else "",
+            interval_seconds=interval,
+            token_files={name: context.directory / files.text(name) for name in files.names()},
+        )
 
 
 def open_monitor(context: AgentContext) -> Monitor:

@@ -87,7 +87,6 @@ class Finding(Frozen, kw_only=False):
     is_removed: Hidden[bool] = False
     """Whether the item is no longer served. Such findings come last, because the others are more urgent."""
     advice: str = ""
-    commands: tuple[str, ...] = ()
 
 
 def cannot_tell(text: str) -> Finding:
@@ -107,7 +106,7 @@ class Judge:
         tags_start_requests: bool = False,
     ) -> None:
         self.location, self._shipped, self._tags_start_requests = location, shipped, tags_start_requests
-        self.releases = sorted(releases, key=lambda release: version_numbers(release.version))
+        self.releases = sorted(releases, key=lambda release: _version_numbers(release.version))
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
         self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
         self._listed_names, self._kept_names = set[str](), set[str]()
@@ -302,7 +301,7 @@ def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
 
 
 def _numbers_of(row: Row) -> list[int]:
-    return version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
+    return _version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
 
 
 def _is_newer(other: Row, row: Row) -> bool:
@@ -315,10 +314,10 @@ def _is_newer(other: Row, row: Row) -> bool:
         return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
     theirs, ours = other.release, row.release
     is_later = theirs.approved_at > ours.approved_at and theirs.version != ours.version
-    return is_later and version_numbers(theirs.version) >= version_numbers(ours.version)
+    return is_later and _version_numbers(theirs.version) >= _version_numbers(ours.version)
 
 
-def version_numbers(version: str) -> list[int]:
+def _version_numbers(version: str) -> list[int]:
     """Return the leading numbers of a version, for sorting."""
     return [int(number) for number in re.findall(r"\d+", re.split(r"[^\d.]", version.removeprefix("v"))[0])]
 

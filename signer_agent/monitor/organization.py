@@ -27,8 +27,7 @@ MAX_COORDINATOR_SECONDS: Final = 15.0
 NO_SHIPPED_LIST: Final = Finding(
     Severity.UNKNOWN,
     "The policy's shipped.txt cannot be downloaded, so acknowledged items may be reported.",
-    advice="An administrator can upload the list again:",
-    commands=("quorumseal policy edit --shipped shipped.txt",),
+    advice='To upload it again, an administrator runs "quorumseal policy edit --shipped shipped.txt".',
 )
 
 

@@ -21,25 +21,39 @@ from quorumseal.replay.log_state import LogState, revocations_of
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.system.http_client import HttpRequestError, fetch
 from quorumseal.system.services import reporting
-from quorumseal.system.settings import reading_settings
+from quorumseal.system.settings import read_all_settings, reading_settings
+from quorumseal.terminal.error_screen import draw_error
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen
 from signer_agent.context import AgentContext
 from signer_agent.monitor.advice import draw_finding
-from signer_agent.monitor.check import open_monitor
+from signer_agent.monitor.check import open_monitor, read_monitor_settings
 from signer_agent.monitor.findings import Finding, cannot_tell
 from signer_agent.monitor.items import fingerprint_of
-from signer_agent.monitor.settings import read_monitor_settings
 
 REPEAT_INTERVAL: Final = timedelta(hours=1)
 MAX_INCOMPLETE_TIME: Final = timedelta(minutes=10)
 _MAX_LISTED: Final = 10
+_RETRY_SECONDS: Final = 60.0
 _KINDS: Final = {
     Severity.CRITICAL: ("monitor-critical", "critical finding"),
     Severity.UNKNOWN: ("monitor-incomplete", "incomplete check"),
     Severity.WARNING: ("monitor-warning", "warning"),
     Severity.FACT: ("monitor-news", "log update"),
 }
+
+
+def serve(context: AgentContext, stop: threading.Event) -> None:
+    """Run checks until ``stop`` is set, if ``agent.toml`` has a ``[monitor]`` table."""
+    if "monitor" not in read_all_settings(context.settings_file):
+        return
+    while not stop.is_set():
+        try:
+            Watcher(context).run(stop)
+        except UserFacingError as error:  # The agent keeps running, so the error must not scroll away.
+            error.lead = "Nothing is being monitored"
+            draw_error(error)
+            stop.wait(_RETRY_SECONDS)
 
 
 class Watcher:

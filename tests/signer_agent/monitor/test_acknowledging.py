@@ -73,7 +73,7 @@ def test_acknowledging_unapproved_items_needs_a_quorum_of_administrators(
     assert "v0.9" not in signed
     (finding,) = auditor.findings(exit_code=3)
     assert finding["text"] == f"The tag v6.6 of git:{git} is listed as bad, but is still served."
-    shell(team.computer("clone"), *finding["commands"])
+    shell(team.computer("clone"), f"git push -q {git} :refs/tags/v6.6")
     assert texts(auditor, 0) == []
 
     start = auditor.wait_for_checks(2)
@@ -109,8 +109,9 @@ def test_withholding_or_replacing_the_shipped_list_cannot_clear_an_incident(
         findings = auditor.findings(exit_code=3)
         assert f"The tag v6.6 of git:{git} was not approved." in [finding["text"] for finding in findings]
 
-    (command,) = auditor.findings()[-1]["commands"]
-    team.run("alice", f"{command.removeprefix('quorumseal ')} --yes")
+    command = "policy edit --shipped shipped.txt"
+    assert f'"quorumseal {command}"' in auditor.findings()[-1]["advice"]
+    team.run("alice", f"{command} --yes")
     expected = [f"The tag v6.6 of git:{git} is listed as bad, but is still served."]
     assert texts(auditor, 3) == expected
     stored.unlink()

@@ -49,7 +49,7 @@ def test_a_rollback_of_latest_is_found_among_kept_versions(world: MonitorHarness
         world.acknowledge(Label.KEPT)
     world.run(exit_code=0)
     registry.dist_tags["latest"] = "1.0.0"
-    assert "widget@1.1.0 latest" in world.run(exit_code=3).out
+    assert "was moved back" in world.run(exit_code=3).out
 
 
 def test_accept_writes_no_shipped_list_if_it_is_unconfirmed_or_the_registry_listing_fails(

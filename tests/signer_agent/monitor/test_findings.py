@@ -14,7 +14,7 @@ from signer_agent.monitor.findings import Status
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import witnessed_log
 from tests.rules.delivery_helpers import report
-from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page, Registry, commit_of, content_of
+from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page, Registry, content_of
 
 each_kind = pytest.mark.parametrize("kind", KINDS)
 each_kind_with_tags = pytest.mark.parametrize("kind", ["npm", "git", "oci"])
@@ -101,12 +101,21 @@ def test_an_unapproved_commit_under_a_ref_named_like_an_approved_version_is_crit
     world.expect(f"critical: The * {name.removeprefix('refs/heads/')} of *approved*")
 
 
-def test_the_advice_for_a_moved_tag_restores_it(world: MonitorHarness) -> None:
-    registry = world.start("git", "1.0")
-    world.expect()
-    registry.publish("1.0", "malware")
-    command = f"git push --force {registry.url}/widget.git {commit_of('1.0')}:refs/tags/1.0"
-    assert world.check().findings[0].commands == (command,)
+@pytest.mark.parametrize(
+    ("kind", "name", "remedy"),
+    [
+        ("git", "6.6.6", "Restore the tag"),
+        ("git", "refs/heads/v6", "Restore the branch"),
+        ("oci", "6.6.6", "Restore the tag"),
+        ("npm", "6.6.6", "Deprecate the version"),
+        ("pypi", "6.6.6", "Yank or delete the file"),
+    ],
+)
+def test_the_advice_for_an_unapproved_item_fits_its_kind(
+    world: MonitorHarness, kind: str, name: str, remedy: str
+) -> None:
+    world.start(kind).publish(name, "malware")
+    assert f"replace every token and notify the registry. {remedy}" in world.check().findings[0].advice
 
 
 def test_a_tag_that_starts_a_request_is_ignored_until_its_version_is_approved(world: MonitorHarness) -> None:

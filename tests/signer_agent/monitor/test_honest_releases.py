@@ -49,11 +49,11 @@ command = ["quorumseal-target", "npm", "@acme/widget"]
 """
 
 
-def repair(auditor: Auditor, text: str) -> None:
-    """Assert that this is the only finding, and run its command with the publisher's credentials."""
+def repair(auditor: Auditor, text: str, command: str) -> None:
+    """Assert that this is the only finding, and run a command with the publisher's credentials."""
     (finding,) = auditor.findings(exit_code=3)
     assert finding["text"] == text
-    shell(auditor.team.computer("publisher"), *finding["commands"])
+    shell(auditor.team.computer("publisher"), command)
 
 
 def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_repaired(
@@ -94,13 +94,22 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
         assert len(served) == 3 * len(versions)
         assert {(item["status"], item["late"]) for item in report["items"]} == {("approved", False)}
 
-        # Unlike an unapproved item, these two findings end when their commands are run.
+        # Unlike an unapproved item, these two findings end when the registry is repaired.
+        highest = [version for version in versions if version.endswith(".0")][-1]
         shell(team.computer("publisher"), "npm dist-tag add @acme/widget@1.0.0 latest")
-        repair(auditor, "The tag latest of npm:@acme/widget was moved back to an earlier release.")
+        repair(
+            auditor,
+            "The tag latest of npm:@acme/widget was moved back to an earlier release.",
+            f"npm dist-tag add @acme/widget@{highest} latest",
+        )
         assert auditor.findings(exit_code=0) == []
         team.run("bob", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         team.run("alice", "revoke widget@1.0.0 --reason 'It deletes the cache.' --yes")
         for file in index.packages.glob("widget-1.0.0*"):
             file.unlink()
-        repair(auditor, "The version 1.0.0 of npm:@acme/widget was revoked, but is still served.")
+        repair(
+            auditor,
+            "The version 1.0.0 of npm:@acme/widget was revoked, but is still served.",
+            "npm deprecate @acme/widget@1.0.0 'Do not install this version'",
+        )
         assert auditor.findings(exit_code=0) == []

@@ -5,7 +5,6 @@ The tests share one organization. Each attack uses new names or new bytes, so th
 """
 
 import json
-import re
 import shutil
 import signal
 import subprocess
@@ -18,12 +17,9 @@ from typing import Any
 
 import pytest
 
-from quorumseal.statements.policy_settings import Target
 from tests.harness.process_org import ProcessOrg, free_address, open_process_org
 from tests.signer_agent.inspection.archives import entry, tar
-from tests.signer_agent.monitor.in_memory_monitor import monitor_of, org_with_targets
 from tests.signer_agent.monitor.live_harness import (
-    AUDITOR,
     CRITICAL,
     Auditor,
     change_policy,
@@ -145,16 +141,6 @@ class AttackedRegistries:
         found = self.auditor.findings(exit_code=3)
         return [finding for finding in found if finding["text"].startswith(f"{subject} ")]
 
-    def repair(self, *subjects: str) -> None:
-        """Paste the commands that the terminal shows for the findings about these subjects into a shell."""
-        lines = [line.strip() for line in self.team.run(AUDITOR, "monitor", exit_code=3).out.splitlines()]
-        findings = self.auditor.findings(exit_code=3)
-        for subject in subjects:
-            about = (found for found in findings if found["text"].startswith(f"{subject} "))
-            (command,) = (own for found in about for own in found.get("commands", ()))
-            assert command in lines
-            self.run(command)
-
 
 INCIDENTS = (
     AttackedRegistries.publish_new_version,
@@ -274,55 +260,41 @@ def test_an_npm_version_stays_a_finding_after_the_attacker_removes_it(world: Att
     assert finding["text"].endswith("was not approved. That content is no longer served.")
 
 
-def test_the_npm_commands_restore_the_tags_and_deprecate_the_version_but_the_finding_stays(
+def test_the_finding_stays_after_the_npm_tags_are_restored_and_the_version_is_deprecated(
     world: AttackedRegistries,
 ) -> None:
     world.publish_older_line()
     version = (subject := world.publish_new_version()).split()[2]
-    world.repair(subject, "The tag latest of npm:@acme/widget", "The tag legacy of npm:@acme/widget")
+    assert world.findings_about(subject)
+    world.run(f"npm deprecate @acme/widget@{version} 'Do not install this version'")
+    world.run(f"npm dist-tag add @acme/widget@{VERSION} latest")
+    world.run("npm dist-tag rm @acme/widget legacy")
     document = json.loads(world.npm.call("@acme/widget"))
     assert document["dist-tags"] == {"latest": VERSION}
     assert document["versions"][version]["deprecated"] == "Do not install this version"
     assert [finding["text"] for finding in world.findings_about(subject)] == [f"{subject} was not approved."]
 
 
-def test_the_git_and_crane_commands_restore_the_approved_content_but_the_findings_stay(
+def test_the_findings_stay_after_the_git_and_image_tags_are_restored(
     world: AttackedRegistries,
 ) -> None:
     subjects = world.move_git_tag(), world.replace_image_tag()
-    world.repair(*subjects)
-    assert world.run(f"git ls-remote {world.git} v{VERSION}").split()[0] == world.run("cat git-commit.txt")
-    served = world.run(f"crane digest {world.images}/widget:{VERSION}")
-    assert served == world.run(f"crane digest {world.images}/staging:1")
+    assert all(world.findings_about(subject) for subject in subjects)
+    commit, digest = world.run("cat git-commit.txt"), world.run(f"crane digest {world.images}/staging:1")
+    world.run(f"git push --force {world.git} {commit}:refs/tags/v{VERSION}")
+    world.run(f"crane tag {world.images}/widget@{digest} {VERSION}")
     for subject in subjects:
         endings = {found["text"].partition(" was ")[2] for found in world.findings_about(subject)}
         assert endings == {"moved to unapproved content. That content is no longer served."}
 
 
-def test_the_git_commands_delete_references_that_no_release_explains(world: AttackedRegistries) -> None:
-    world.run(f"git push -q {world.git} HEAD:refs/tags/v9 HEAD:refs/heads/v1.4.9")
-    world.repair(f"The tag v9 of git:{world.git}", f"The branch v1.4.9 of git:{world.git}")
-    assert world.run(f"git ls-remote {world.git} v9 v1.4.9") == ""
-
-
-def test_the_advice_names_the_digest_for_a_registry_that_cannot_delete_tags(
+def test_the_findings_stay_after_an_unexpected_git_tag_and_branch_are_deleted(
     world: AttackedRegistries,
 ) -> None:
-    """Version 2 of docker-registry is such a registry."""
-    world.push_image(f"{world.images}/widget:9.9.9")
-    (finding,) = world.findings_about(f"The tag 9.9.9 of oci:{world.images}/widget")
-    (digest,) = re.findall(r"@sha256:\w+", finding["advice"])
-    world.run(f"{finding['commands'][0]} || crane delete {world.images}/widget{digest}")
-    assert world.run(f"crane ls {world.images}/widget") == VERSION
-
-
-def test_the_crane_command_deletes_only_the_unexpected_tag(world: AttackedRegistries, tmp_path: Path) -> None:
-    with serving(address := free_address(), tmp_path, "crane", "registry", "serve", "--address", address):
-        world.push_image(f"{address}/widget:1.0")
-        world.run(f"crane tag {address}/widget:1.0 9.9.9")
-        location = f"oci:{address}/widget"
-        target = Target(name="image", product="widget", files=(), staging=f"{address}/ci", location=location)
-        report = monitor_of(org_with_targets([target]), tmp_path, f"oci://{address}")()
-        (finding,) = (found for found in report.findings if found.text.startswith("The tag 9.9.9 "))
-        world.run(*finding.commands)
-        assert world.run(f"crane ls {address}/widget") == "1.0"
+    subjects = f"The tag v9 of git:{world.git}", f"The branch v1.4.9 of git:{world.git}"
+    world.run(f"git push -q {world.git} HEAD:refs/tags/v9 HEAD:refs/heads/v1.4.9")
+    assert all(world.findings_about(subject) for subject in subjects)
+    world.run(f"git push {world.git} :refs/tags/v9 :refs/heads/v1.4.9")
+    for subject in subjects:
+        (finding,) = world.findings_about(subject)
+        assert finding["text"] == f"{subject} was not approved. That content is no longer served."

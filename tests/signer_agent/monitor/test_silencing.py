@@ -21,7 +21,7 @@ def test_a_dist_tag_that_points_to_a_revoked_version_is_critical_even_if_it_is_d
     registry.withdrawn.add("1.1.0")
     registry.dist_tags["latest"] = "1.1.0"
     world.expect("critical: The tag latest * was revoked, but is still served.")
-    assert "widget@1.0.0 latest" in world.check().findings[0].commands[0]
+    assert world.check().findings[0].advice == "Restore the tag to a valid release, or remove it."
     registry.dist_tags["latest"] = "1.0.0"
     world.expect()
 
@@ -34,20 +34,8 @@ def test_moving_latest_back_from_a_release_that_is_only_on_hold_is_critical(worl
     registry.withdrawn.add("1.1.0")
     registry.dist_tags["latest"] = "1.0.0"
     world.expect("critical: The tag latest * was moved back * is on hold, but is not revoked.")
-    assert world.check().findings[0].commands == ()
     world.approve(registry, "1.1.0", "revoke")
     world.expect()
-
-
-def test_the_attacker_cannot_choose_the_version_to_which_a_tag_is_restored(world: MonitorHarness) -> None:
-    registry = world.start("npm", "0.9.0", "1.1.0")
-    registry.publish("6.6.6")
-    for version in ("1.1.0", "0.9.0", "6.6.6"):
-        registry.dist_tags["latest"] = version
-        world.check()
-    findings = world.check().findings
-    (command,) = (command for finding in findings for command in finding.commands if "dist-tag" in command)
-    assert command.endswith("widget@1.1.0 latest")
 
 
 @pytest.mark.parametrize("url", ["git+https://git.acme.example/evil", "https://git.acme.example/evil.git"])
