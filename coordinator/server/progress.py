@@ -10,12 +10,10 @@ witness could not reach it, and neither could a veto.
 
 import os
 import shutil
-from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
 from datetime import datetime, timedelta
 from pathlib import Path
-from statistics import median
 from typing import Final, TypeAlias
 
 from coordinator.log.backup import find_last_backup
@@ -38,7 +36,6 @@ LOW_FREE_BYTES: Final = 1 << 30
 _INTERVAL_SECONDS: Final = 15.0
 _MAX_WAIT: Final = timedelta(hours=1)
 _MAX_STATUS_AGE: Final = timedelta(days=7)
-_MAX_APPROVAL_TIME: Final = timedelta(days=2)
 _MAX_COMMITS: Final = 1000
 """The most commits that one measurement reads, which covers 30 days at the supported rate."""
 _ENDED: Final = (DeliveryState.DELIVERED, DeliveryState.SKIPPED, DeliveryState.WITHDRAWN, *STILL_AT_TARGET)
@@ -100,7 +97,6 @@ class ProgressMonitor:
         self._writer, self._settings = writer, settings
         self.latest, self.worker = Progress(), Worker("progress monitor", self._work)
         self._position, self._awaited = 0, set[str]()
-        self._approval_seconds = deque[float](maxlen=20)
 
     def _work(self) -> float:
         if not self._writer.is_serving or (head := self._writer.head) is None:
@@ -130,9 +126,6 @@ class ProgressMonitor:
         for commit in history.find(index_keys.COMMITS, newest=min(state.size - self._position, _MAX_COMMITS)):
             if commit.position >= self._position and at - commit.entry.at < MAX_REQUEST_AGE:
                 ceremony = load_ceremony(history, commit.entry.ceremony or "")
-                if ceremony.request.action.releases:
-                    request, last_decision = ceremony.chain[0].entry, ceremony.chain[-2].entry
-                    self._approval_seconds.append((last_decision.at - request.at).total_seconds())
                 if published_targets(state.settings, ceremony.request.product):
                     self._awaited.add(ceremony.request.digest)
         self._position = state.size
@@ -186,12 +179,6 @@ class ProgressMonitor:
             reason = "A release that was revoked more than an hour ago may still be at one of its targets"
             next_step, command = "To find it, ask a member to run:", "quorumseal audit query deliveries"
             yield UserFacingError("health.not_withdrawn", reason, next_step, command=command)
-
-        seconds = median(self._approval_seconds or [0])
-        yield "approval_seconds", "Median time from request to approval of the last 20 releases.", seconds
-        if seconds > _MAX_APPROVAL_TIME.total_seconds():
-            reason = "Recent releases typically waited more than two days for their approvals"
-            yield UserFacingError("health.slow_approvals", reason, "Check that approvers get notifications.")
 
     def _examine_disks(self) -> Iterator[_Gauge | UserFacingError]:
         artifacts = self._settings.artifacts

@@ -122,14 +122,6 @@ groups:
           summary: "A release that was approved more than an hour ago has not been delivered."
           action: "Ask a member to run `quorumseal list`, and check the publisher."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealundelivered"
-      - alert: QuorumsealSlowApprovals
-        expr: quorumseal_warning{code="health.slow_approvals"} > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Recent releases typically waited more than two days for their approvals."
-          action: "Check that approvers get notifications, and that each role has enough people."
-          runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealslowapprovals"
       - alert: QuorumsealLogRoom
         expr: quorumseal_warning{code="health.log_room"} > 0
         for: 5m

@@ -24,7 +24,6 @@ WARNINGS = {
     "NoBundle": "health.no_bundle",
     "NoCosignature": "health.no_cosignature",
     "Undelivered": "health.undelivered",
-    "SlowApprovals": "health.slow_approvals",
     "PolicyEnds": "health.policy",
     "LogRoom": "health.log_room",
     "ArtifactRoom": "health.artifact_room",

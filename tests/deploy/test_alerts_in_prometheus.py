@@ -343,18 +343,6 @@ def the_publisher_is_offline_for_two_hours(site: AlertHarness) -> Iterator[str]:
     yield ""
 
 
-@fires("SlowApprovals")
-def the_approvers_take_60_hours(site: AlertHarness) -> Iterator[str]:
-    team = site.create()
-    site.watch()
-    team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
-    skip_time(team, timedelta(hours=60))
-    team.run(OPERATOR, "coordinator backup .")
-    for name in ("bob", "carol"):
-        team.run(name, "approve widget@1.0 --yes")
-    yield "waited more than two days"
-
-
 @fires("NoBackup")
 def nobody_makes_a_backup_for_three_days(site: AlertHarness) -> Iterator[str]:
     team = site.create()

@@ -154,15 +154,6 @@ def test_a_pending_delivery_to_a_manual_target_causes_no_warning(monitor: Progre
     assert measure(monitor, org)[1] == []
 
 
-def test_slow_approvals_warn(monitor: ProgressMonitor) -> None:
-    org = InMemoryOrg()
-    request = org.submit_request()
-    org.wait(60 * HOUR)
-    org.approve(request)
-    gauges, warnings = measure(monitor, org)
-    assert (gauges["approval_seconds"] // 3600, warnings) == (60, ["health.slow_approvals"])
-
-
 @pytest.mark.slow
 def test_a_policy_warns_60_days_before_it_expires(monitor: ProgressMonitor) -> None:
     org = InMemoryOrg()
