@@ -28,7 +28,6 @@ import signer_agent.inspection.compare_command
 import signer_agent.monitor.command
 import signer_agent.organization.approval_page_command
 import signer_agent.organization.block_command
-import signer_agent.organization.check_command
 import signer_agent.organization.edit_command
 import signer_agent.organization.join_command
 import signer_agent.organization.offline_key_command
@@ -92,7 +91,6 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(signer_agent.monitor.command),
         command(signer_agent.organization.approval_page_command),
         command(signer_agent.organization.block_command),
-        command(signer_agent.organization.check_command),
         command(signer_agent.organization.edit_command),
         command(signer_agent.organization.join_command),
         command(signer_agent.organization.offline_key_command),
