@@ -127,8 +127,6 @@ def run(options: Options) -> int:
         if is_resuming and not (is_first_time or options.json):
             screen.command("If you have a new invitation, run:", home.command("join -"))
         _report_joined(agent, state, screen, is_invited=sent is not None, as_json=options.json)
-        if is_first_time and not (is_air_gapped or options.json):
-            screen.command("To run your agent continuously:", home.command("agent run"))
     return ExitCode.DONE
 
 
@@ -278,8 +276,8 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     if name in settings.publishers:
         tables = [f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name]
         file = shell_quote(str(agent.home.settings_file))
-        screen.command(f"To publish, keep this agent running, and add {all_of(tables)} to:", file)
-        screen.command("Then check the setup:", agent.home.command("doctor"))
+        screen.command(f"To publish, add {all_of(tables)} to:", file)
+        screen.command("Then start the agent, and keep it running:", agent.home.command("agent run"))
         return
     if len(state.policy.lineage) > 1:  # The organization is not new, so its users have a trust file.
         screen.command("To see the releases that are waiting for you:", agent.home.command("list"))

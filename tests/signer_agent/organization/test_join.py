@@ -73,7 +73,7 @@ def test_an_initial_signer_joins_with_an_ssh_agent_key(
         bob = team.spawn("bob", f"join --yes --code '{code}'")
         joined = team.run("alice", f"join --yes --code '{code}'").text
         team.finish(bob)
-    assert joined.endswith("run your agent continuously: quorumseal agent run")
+    assert joined.endswith("quorumseal request widget@1.0 FILE")
     gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", exit_code=None)
     assert "is not loaded in an ssh-agent" in gone.text
 
