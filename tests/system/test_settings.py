@@ -14,10 +14,10 @@ from coordinator.server.services import SERVICES
 from coordinator.server.settings import in_directory, read_settings
 from quorumseal.errors import QuorumsealError
 from quorumseal.messages.policy_errors import explain_policy_error
+from quorumseal.policy.policy_file_reader import read_policy_config
 from quorumseal.policy.report_types import PolicyError
 from quorumseal.system.settings import edit_settings, require_known_tables
 from signer_agent.home.home import AgentHome, AgentSettings
-from signer_agent.organization.edit_command import read_policy_file
 from tests.policy.harness import FILE as POLICY
 
 COORDINATOR = """organization = "acme"
@@ -49,7 +49,7 @@ def read_coordinator_file(file: Path) -> None:
 
 def read_edited_policy(file: Path) -> None:
     try:
-        read_policy_file(str(file))
+        read_policy_config(file.read_text(errors="replace"), str(file))
     except PolicyError as error:
         raise explain_policy_error(error) from None
 
