@@ -53,8 +53,8 @@ function _shtab_quorumseal_using
   test "$_shtab_quorumseal_cmdpath" = "$argv"
 end
 
-set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy check' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --junit --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -76,8 +76,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using verify' -l platform-signed -d
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l offline -d 'do not download the status file from status_url'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l at -x -d 'check validity at this time instead of now'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l manifest -xka "(__fish_complete_path (commandline -ct))" -d 'verify everything listed in this file instead of paths'
-complete -c quorumseal -n '_shtab_quorumseal_using verify' -l junit -xka "(__fish_complete_path (commandline -ct))" -d 'with --manifest, write the results as JUnit XML'
-complete -c quorumseal -n '_shtab_quorumseal_using verify' -l explain -d 'also show digests, keys, and the kinds of keys'
 complete -c quorumseal -n '_shtab_quorumseal_using verify' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '_shtab_quorumseal_using verify; and test $_shtab_quorumseal_npos -ge 0' -ka "(__fish_complete_path (commandline -ct))" -d 'a file, or a directory that contains the whole release'
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a trust -d 'Update a trust file'
@@ -271,7 +269,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using submit; and test $_shtab_quor
 complete -c quorumseal -n '_shtab_quorumseal_using; and test $_shtab_quorumseal_npos -eq 0' -a join -d 'Join an organization with an invitation'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l key -xka "(__fish_complete_path (commandline -ct))" -d 'a key file, an ssh-add -l fingerprint, or ADDRESS#PEM'
-complete -c quorumseal -n '_shtab_quorumseal_using join' -l new-key -d 'create a key in the agent home directory'
+complete -c quorumseal -n '_shtab_quorumseal_using join' -l new-key -d 'create a key, even if an earlier attempt chose another'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l classical -d 'do not add a post-quantum second key'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l passphrase-file -xka "(__fish_complete_path (commandline -ct))" -d 'always read the passphrase from FILE'
 complete -c quorumseal -n '_shtab_quorumseal_using join' -l no-passphrase -d 'store a new key unencrypted'
@@ -351,13 +349,6 @@ complete -c quorumseal -n '_shtab_quorumseal_using policy show' -l home -xka "(_
 complete -c quorumseal -n '_shtab_quorumseal_using policy show' -l from -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: read this log export'
 complete -c quorumseal -n '_shtab_quorumseal_using policy show' -l out -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: add what you sign to this transfer file'
 complete -c quorumseal -n '_shtab_quorumseal_using policy show' -l json -d 'print the result as JSON'
-complete -c quorumseal -n '_shtab_quorumseal_using policy; and test $_shtab_quorumseal_npos -eq 0' -a check -d 'Preview what a policy file would change'
-complete -c quorumseal -n '_shtab_quorumseal_using policy check' -s h -l help -d 'show this help message and exit'
-complete -c quorumseal -n '_shtab_quorumseal_using policy check' -l home -xka "(__fish_complete_path (commandline -ct))" -d 'the agent home directory (default: ~/.quorumseal)'
-complete -c quorumseal -n '_shtab_quorumseal_using policy check' -l from -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: read this log export'
-complete -c quorumseal -n '_shtab_quorumseal_using policy check' -l out -xka "(__fish_complete_path (commandline -ct))" -d 'air-gapped: add what you sign to this transfer file'
-complete -c quorumseal -n '_shtab_quorumseal_using policy check' -l json -d 'print the result as JSON'
-complete -c quorumseal -n '_shtab_quorumseal_using policy check; and test $_shtab_quorumseal_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'the policy.toml file to check'
 complete -c quorumseal -n '_shtab_quorumseal_using policy; and test $_shtab_quorumseal_npos -eq 0' -a edit -d 'Propose a policy change'
 complete -c quorumseal -n '_shtab_quorumseal_using policy edit' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using policy edit' -l revoke-key -x -d 'revoke a signer'"'"'s current and former everyday keys, or one key by its fingerprint'
