@@ -110,7 +110,7 @@ class Replay:
         self.detector.track_obligations(entry, before, self.state)
 
     def _inspect(self, staged: StagedEntry, before: LogState) -> StagedEntry:
-        """Check an entry for violations, and index it. As in ``advance``, an invalid note has no effect."""
+        """Check an entry for violations, and index it. As in any replay, an invalid note has no effect."""
         entry = staged.entry
         match entry.type:
             case EntryType.STATEMENT:

@@ -2,7 +2,7 @@
 """Serves a read-only web dashboard, and the HTTP API of the page for approving on a phone.
 
 The dashboard does not authenticate visitors, so it must listen on a loopback address or run behind an
-authenticating proxy. Its pages are in ``quorumseal.pages``, because audit packs contain the same pages.
+authenticating proxy. Its pages are in ``quorumseal.pages``.
 
 The coordinator starts ``service``, which reads the ``[dashboard]`` table through ``settings``. ``server``
 runs uvicorn with limits on connections. ``app`` rejects unexpected hosts, paths, and methods, and maps each

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Describes the differences between two policies, which ``governance.policy_diff`` computes."""
+"""Describes the differences between two policies, which ``quorumseal.policy.policy_diff`` computes."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final

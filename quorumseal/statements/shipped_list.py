@@ -2,8 +2,8 @@
 """Reads and writes ``shipped.txt``, the list of registry items that people have acknowledged.
 
 Each line names exactly one item, as a JSON array: its location, name, fingerprint, and label. There are no
-patterns or version ranges, because an attacker chooses the name of what they publish. In an organization, the
-policy setting ``shipped`` contains the digest of the file, so only a quorum of administrators can change it.
+patterns or version ranges, because an attacker chooses the name of what they publish. The policy setting
+``shipped`` contains the digest of the file, so only a quorum of administrators can change it.
 """
 
 import json

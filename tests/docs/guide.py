@@ -14,7 +14,7 @@ Commands come from ``console`` blocks, where they start with ``$``, and from ``s
 ``console`` block shows must appear in the real output, without gaps except where the page has ``[...]`` or
 ``...``. Line wrapping, dates, times, durations, and long random values are not compared. If the page shows
 a prompt followed by an answer, the answer is typed. Passphrase prompts are ignored, because the keys in tests
-have no passphrase. For the same reason, ``join`` needs ``add="--new-key --no-passphrase"``.
+have no passphrase. For the same reason, ``join`` needs ``add="--no-passphrase"``.
 
 Put an example value that differs in every run, such as an invitation, into ``Guide.values``. To see the real
 output of every command, for example to paste it into the page, run pytest with ``-s``. The reply that

@@ -249,7 +249,7 @@ def test_a_token_is_not_sent_to_a_tarball_on_another_host(world: MonitorHarness)
 
 
 @each_kind
-def test_a_private_ip_address_is_refused_unless_the_fetch_setting_allows_it(
+def test_a_private_ip_address_is_refused_unless_the_registries_setting_allows_it(
     world: MonitorHarness, kind: str
 ) -> None:
     registry = world.start(kind, "1.0.0")
