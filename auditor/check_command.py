@@ -94,4 +94,6 @@ def _check_pack(audit: AuditContext, directory: str) -> list[str]:
     """Return the differences between a pack's files and its log, for the period in the pack's manifest."""
     pack_audit = AuditContext(audit.replay, read_manifest(directory).period)
     check_split_view_proofs(pack_audit, audit.replay.split_views, "this copy")
-    return find_pack_differences(pack_audit, directory)
+    differences = find_pack_differences(pack_audit, directory)
+    audit.has_missing_attachments |= pack_audit.has_missing_attachments
+    return differences

@@ -73,7 +73,6 @@ def write_pack(audit: AuditContext, directory: Path) -> None:
     results = run_exception_queries(audit)
     summary = summarize(audit, results)
     _write(directory / MANIFEST, [write_file(PackManifest(period=audit.period)).decode()])
-    _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
     releases = _write_records(audit, directory / "records.jsonl", summary.releases)
     known = {**results, "releases": releases}
     for name, (query, run_query) in QUERIES.items():
@@ -94,6 +93,8 @@ def write_pack(audit: AuditContext, directory: Path) -> None:
                 # Name the file by its digest, because the requester's file name could allow path traversal.
                 (directory / "evidence").mkdir(exist_ok=True)
                 (directory / "evidence" / digest.partition(":")[2]).write_bytes(attachment.content)
+    # The summary comes after everything that reads attachments, so that it reports the missing ones.
+    _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
     write_transfer_file(str(directory / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
     if audit.split_views:
         write_transfer_file(str(directory / SPLIT_VIEWS), audit.split_views.values())

@@ -52,7 +52,7 @@ def run(options: Options) -> int:
             draw_coverage(Screen(sys.stderr), audit, at=datetime.now(UTC))
         else:
             _draw(Screen(sys.stdout), list(rows), query, audit, source)
-    return exit_code_for_gaps(audit)
+        return exit_code_for_gaps(audit)
 
 
 def _draw(

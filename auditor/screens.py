@@ -60,7 +60,7 @@ def draw_coverage(screen: Screen, audit: AuditContext, *, at: datetime) -> None:
         screen.say(Severity.FACT, remark)
     ends = f"{time_text(audit.at)} ({distance_text(audit.at, at=at)})"
     seen = audit.witnessed_until
-    witnessed = f"a witness last cosigned on {time_text(seen)}" if seen else "no witness has cosigned it"
+    witnessed = f"witnesses vouch for it until {time_text(seen)}" if seen else "no witness vouches for it"
     screen.say(Severity.FACT, f"The audit ends at entry {audit.state.size - 1:,}, dated {ends}; {witnessed}.")
 
 

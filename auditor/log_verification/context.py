@@ -8,7 +8,6 @@ built on demand, for inclusion proofs and split-view proofs.
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import datetime
-from functools import cached_property
 from itertools import islice
 from typing import Final, TypeAlias
 
@@ -19,9 +18,8 @@ from quorumseal.audit.period import Period
 from quorumseal.audit.scope import AuditScope
 from quorumseal.audit.statement_index import AttachmentKind, AttachmentReference
 from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, leaf_hash, prove_inclusion
-from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
-from quorumseal.replay.cosignatures import open_cosignature
+from quorumseal.replay.log_state import find_witnessed_status
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.rpc.transfer_files import SplitViewProof
 from quorumseal.statements.attachments import Attachment
@@ -151,11 +149,11 @@ class AuditContext(AuditScope):
                 self.store.add_attachment(attachment)
             self._unavailable |= missing - fetched.keys()
 
-    @cached_property
+    @property
     def witnessed_until(self) -> datetime | None:
-        """The time of the last cosignature by a witness. Only the log's key authenticates later entries."""
-        for logged in self.store.find(index_keys.COSIGNATURES, newest=1):
-            policies = (adopted.policy for adopted in self.policies())
-            policy = next(policy for policy in policies if policy.digest == logged.entry.policy)
-            return open_cosignature(logged.entry, policy.log).at
-        return None
+        """The date of the last status entry with enough cosignatures. Later entries need only the log's key.
+
+        The date of a cosignature would prove less, because a witness also cosigns an old checkpoint.
+        """
+        status = find_witnessed_status(self.state, self.store)
+        return status.entry.at if status else None

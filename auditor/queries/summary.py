@@ -65,9 +65,7 @@ def find_gaps(audit: AuditContext) -> list[str]:
     if any(
         bound and (covered is None or covered < bound) for bound in (audit.period.since, audit.period.until)
     ):
-        gaps.append(
-            "No witness has cosigned this log since the end of the audit period, so the log may be cut short"
-        )
+        gaps.append("Witnesses do not vouch for this log until the end of the period, so it may be cut short")
     if audit.has_missing_attachments:
         problem = "This copy lacks some findings, comments, or evidence, so warnings may be missed"
         gaps.append(f"{problem}. Use an audit pack that a member exported while online")

@@ -67,4 +67,38 @@ def test_entries_that_no_witness_has_cosigned_do_not_cover_a_period() -> None:
     assert check(org, period).exit == 3
     write_transfer_file("forged", forged.export())
     answer = run(f"audit check forged --trust trust.json {period}")
-    assert (answer.exit, "No witness has cosigned this log since" in answer.text) == (7, True)
+    assert (answer.exit, "Witnesses do not vouch for this log" in answer.text) == (7, True)
+
+
+def test_a_late_cosignature_on_an_old_checkpoint_does_not_cover_a_period() -> None:
+    org = auditable_org()
+    org.release("1.0")
+    org.wait(DAY)
+    cosignature = org.cosignature("bob", at=org.now + 25 * DAY)
+    for _ in range(26):
+        org.wait(DAY)
+    with org.step() as machine:
+        machine.add_cosignature(cosignature)
+    assert check(org, "--until 2024-01").exit == 7
+    org.cosign_checkpoint()
+    assert check(org, "--until 2024-01").exit == 0
+
+
+def test_fewer_cosignatures_than_the_threshold_do_not_cover_a_period() -> None:
+    org = auditable_org(log=replace(auditable_org().state.policy.log, threshold=2))
+    org.release("1.0", witness="alice bob")
+    for _ in range(26):
+        org.wait(DAY)
+    for witness, exit_code in ("bob", 7), ("alice", 0):
+        org.cosign_checkpoint(witness)
+        assert check(org, "--until 2024-01").exit == exit_code
+
+
+def test_a_pack_that_lacks_its_evidence_is_incomplete() -> None:
+    org = auditable_org()
+    digest = org.attach("3 critical vulnerabilities")
+    org.release(notes={**org.draft().notes, "evidence": [{"name": "scan.json", "attachment": digest}]})
+    assert run(f"audit export pack --log {export_for_audit(org)}").exit == 0
+    drop_attachments(org.trust.root, lambda attachment: attachment.digest == digest)
+    assert run("audit check pack --trust trust.json").exit == 7
+    assert "lacks some findings, comments, or evidence" in Path("pack/summary.json").read_text()
