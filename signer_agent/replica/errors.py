@@ -69,11 +69,14 @@ def not_cosigned_error(home: AgentHome) -> UserFacingError:
     return UserFacingError("log.behind", reason, next_step, cause="cosigned", command=home.command("join"))
 
 
-def split_view_error(home: AgentHome) -> UserFacingError:
-    """Return the error for a coordinator that has signed two contradictory checkpoints."""
+def split_view_error(home: AgentHome, other: QuorumsealError | None = None) -> UserFacingError:
+    """Return the error for two contradictory checkpoints. Any other error of the update becomes a warning."""
     reason = "The coordinator has signed two histories of the log (a split view), so a new log is required"
     next_step = "This agent signs nothing else. Warn your colleagues, and export the proof for the auditor:"
-    return UserFacingError("log.fork", reason, next_step, command=home.command(_EXPORT_LOG))
+    error = UserFacingError("log.fork", reason, next_step, command=home.command(_EXPORT_LOG))
+    if also := other and explain(other, home.option):
+        error.warnings = (f"{also.reason}. {also.next_step} {also.command}".rstrip(),)
+    return error
 
 
 def unverifiable_response_error(problem: str) -> UserFacingError:

@@ -127,9 +127,8 @@ def read_log(
         if error.code.startswith(("log.", "root.", "home.cannot_write")) and replica.has_draft:
             with replica.write_transaction():
                 replica.discard_draft()
-        # The coordinator must not hide a proven split view behind another error. A seal leads to `join`.
-        if replica.has_split_view and error.code != "log.seal":
-            raise errors.split_view_error(replica.database.home) from error
+        if replica.has_split_view:  # The coordinator must not hide the proof behind another error.
+            raise errors.split_view_error(replica.database.home, error) from error
         raise
     _check_expected(replica, pinned)
     if replica.has_split_view:
