@@ -3,7 +3,6 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from quorumseal.frozen import Frozen
@@ -44,17 +43,6 @@ class SmallImage(Frozen):
             ("widget", manifest.digest): manifest for manifest in (*self.manifests, self.index)
         }
         registry.manifests["widget", tag] = self.index
-
-    def write_layout(self, directory: Path) -> Path:
-        """Write the image to a directory from which other tools can push it."""
-        (directory / "blobs/sha256").mkdir(parents=True)
-        documents = [document.data for document in (*self.manifests, self.index)]
-        for data in (*self.blobs, *documents):
-            (directory / "blobs/sha256" / digest_of(data).removeprefix("sha256:")).write_bytes(data)
-        (directory / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
-        listed = {"schemaVersion": 2, "manifests": [described(self.index.data, INDEX)]}
-        (directory / "index.json").write_text(json.dumps(listed))
-        return directory
 
 
 def small_image(

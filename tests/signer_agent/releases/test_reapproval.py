@@ -130,7 +130,7 @@ def test_a_file_is_refused_because_it_would_be_compared_with_every_release(robbe
     assert "accepts directories" in robbed.run("alice", "approve --reapprove widget-2.tgz", exit_code=2).text
 
 
-def test_an_approver_is_told_who_first_requested_a_release_that_may_be_an_attackers(robbed: CliOrg) -> None:
+def test_an_approver_is_told_who_requested_a_release_that_may_be_an_attackers(robbed: CliOrg) -> None:
     robbed.run("rita", "request --reapprove --yes")
     shown = robbed.run("alice", "approve --reapprove", exit_code=3).text
-    assert "widget 2.0, which rita first requested, depended on a revoked key" in shown
+    assert "widget 2.0, which rita requested earlier, depended on a revoked key" in shown

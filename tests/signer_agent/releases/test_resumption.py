@@ -350,3 +350,17 @@ def test_the_json_of_a_renewed_revocation_says_that_it_is_not_confirmed(people: 
     people.run("carol", f"approve widget@1.0 --yes --request {people.org.resume(request).digest}")
     answer = people.run("alice", "approve --reapprove --yes --json").json
     assert (answer["confirmed"], bool(answer["unconfirmed"])) == (False, True)
+
+
+def test_an_earlier_hold_does_not_make_an_open_revocation_look_confirmed(people: CliOrg) -> None:
+    people.org.release()
+    people.org.release(action="hold")
+    request = people.org.submit_request("rita", "revoke")
+    people.run("alice", f"approve widget@1.0 --yes --request {request.digest}")
+    people.org.change()
+    resumed = people.org.resume(request)
+    for name in "alice", "bob", "carol", "dan":
+        people.run(name, "list")
+    answer = people.run("alice", "approve --reapprove --yes --json").json
+    assert resumed.digest in people.org.state.open_ceremonies
+    assert not answer.get("confirmed")
