@@ -187,11 +187,11 @@ def _find_own_trust(options: SourceOptions) -> tuple[TrustFile, QuorumsealError 
             next_step = "Add --trust FILE, using a trust file that you obtained separately from the log."
             raise UserFacingError("usage.arguments", reason, next_step) from None
         sync_error = _try_sync(agent)
-        # The agent's trust file names no policy, but its log shows since when the current log key and
-        # administrators have been in charge. Their predecessors could forge any copy that ends earlier.
+        # The agent's trust file names no policy, but its log shows since when the current log key,
+        # witnesses, and administrators have been in charge. Their predecessors could forge an earlier copy.
         newest_first = [logged.policy for logged in all_policies(agent.history)][::-1]
-        current = agent.state.policy.log.key, agent.state.policy.root
-        *_, first = takewhile(lambda policy: (policy.log.key, policy.root) == current, newest_first)
+        current = agent.state.policy.log, agent.state.policy.root
+        *_, first = takewhile(lambda policy: (policy.log, policy.root) == current, newest_first)
         return replace(trust, oldest_policy=first.digest), sync_error
 
 

@@ -21,6 +21,7 @@ from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, le
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import find_witnessed_status
 from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.policy_lookup import load_policy
 from quorumseal.rpc.transfer_files import SplitViewProof
 from quorumseal.statements.attachments import Attachment
 from quorumseal.terminal.times import time_text
@@ -153,7 +154,10 @@ class AuditContext(AuditScope):
     def witnessed_until(self) -> datetime | None:
         """The date of the last status entry with enough cosignatures. Later entries need only the log's key.
 
-        The date of a cosignature would prove less, because a witness also cosigns an old checkpoint.
+        The date of a cosignature would prove less, because a witness also cosigns an old checkpoint. Only the
+        current witnesses count. A former one could cosign a fork in which its removal comes after the period.
         """
         status = find_witnessed_status(self.state, self.store)
-        return status.entry.at if status else None
+        if status and load_policy(self.store, status.entry.policy).policy.log == self.state.policy.log:
+            return status.entry.at
+        return None

@@ -2,6 +2,7 @@
 """Summarizes the rule violations and exceptions from all queries, and the limits of the audit's coverage."""
 
 from collections.abc import Mapping, Sequence
+from datetime import timedelta
 from typing import Final
 
 from auditor.log_verification.context import AuditContext
@@ -21,6 +22,8 @@ LIMITS: Final = (
     "whether a key is really hardware (each kind of key is what the policy lists)",
 )
 """The questions that the log alone can never answer."""
+_MAX_UNWITNESSED_TIME: Final = timedelta(days=7)
+"""How far the witnesses may lag behind the end of the log, if the period has no end of its own."""
 
 
 class AuditSummary(Frozen):
@@ -60,12 +63,11 @@ def run_exception_queries(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
 
 def find_gaps(audit: AuditContext) -> list[str]:
     """Return the reasons why the results of the queries that have run so far may be incomplete."""
-    gaps, covered = [*audit.gaps], audit.witnessed_until
+    gaps, covered, period = [*audit.gaps], audit.witnessed_until, audit.period
     # The log's key alone can append entries with any date, so only a cosignature proves completeness.
-    if any(
-        bound and (covered is None or covered < bound) for bound in (audit.period.since, audit.period.until)
-    ):
-        gaps.append("Witnesses do not vouch for this log until the end of the period, so it may be cut short")
+    end = period.until or audit.at - _MAX_UNWITNESSED_TIME
+    if covered is None or covered < max(end, period.since or end):
+        gaps.append("The witnessed part of the log ends before the end of the audit period")
     if audit.has_missing_attachments:
         problem = "This copy lacks some findings, comments, or evidence, so warnings may be missed"
         gaps.append(f"{problem}. Use an audit pack that a member exported while online")

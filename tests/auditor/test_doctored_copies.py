@@ -17,6 +17,7 @@ from quorumseal.statements.attachments import Attachment
 from tests.auditor.harness import auditable_org, check, export_for_audit, run
 from tests.harness.documents import DAY
 from tests.harness.findings import SCRIPT
+from tests.harness.in_memory_org import witnessed_log
 
 
 def drop_attachments(root: str, is_dropped: Callable[[Attachment], bool]) -> None:
@@ -53,7 +54,8 @@ def test_every_command_calls_a_pack_without_its_findings_incomplete(command: str
     assert run(f"audit {command} --log pack --trust trust.json").exit == 7
 
 
-def test_entries_that_no_witness_has_cosigned_do_not_cover_a_period() -> None:
+@pytest.mark.parametrize("period", ["--since 2024-01 --until 2024-01", "--since 2024-01", ""])
+def test_entries_that_no_witness_has_cosigned_do_not_cover_a_period(period: str) -> None:
     org = auditable_org()
     org.release("1.0")
     forged = deepcopy(org)
@@ -63,11 +65,10 @@ def test_entries_that_no_witness_has_cosigned_do_not_cover_a_period() -> None:
         for _ in range(25):
             history.wait(DAY)
     org.trust = replace(org.trust, oldest_policy=org.state.policy.digest)
-    period = "--since 2024-01 --until 2024-01"
     assert check(org, period).exit == 3
     write_transfer_file("forged", forged.export())
     answer = run(f"audit check forged --trust trust.json {period}")
-    assert (answer.exit, "Witnesses do not vouch for this log" in answer.text) == (7, True)
+    assert (answer.exit, "The witnessed part of the log ends" in answer.text) == (7, True)
 
 
 def test_a_late_cosignature_on_an_old_checkpoint_does_not_cover_a_period() -> None:
@@ -102,3 +103,16 @@ def test_a_pack_that_lacks_its_evidence_is_incomplete() -> None:
     drop_attachments(org.trust.root, lambda attachment: attachment.digest == digest)
     assert run("audit check pack --trust trust.json").exit == 7
     assert "lacks some findings, comments, or evidence" in Path("pack/summary.json").read_text()
+
+
+def test_a_former_witness_cannot_cover_a_period_by_postponing_its_removal() -> None:
+    org = auditable_org()
+    org.release("1.0")
+    forged, removal = deepcopy(org), org.propose(log=witnessed_log("alice carol"))
+    for _ in range(26):
+        forged.wait(DAY)
+    forged.cosign_checkpoint("bob")
+    forged.adopt(removal)
+    assert check(forged, "--until 2024-01").exit == 7
+    forged.cosign_checkpoint("alice")
+    assert check(forged, "--until 2024-01").exit == 0

@@ -103,7 +103,7 @@ def test_the_audit_is_incomplete_if_the_log_ends_before_the_period_does() -> Non
     (org := auditable_org()).release()
     answer = check(org, "--until 2024-01")
     assert (answer.exit, answer.out[0]) == (7, "?")
-    assert "The log ends on 8 Jan 2024, 09:01 UTC, before the end of the audit period" in answer.text
+    assert "The witnessed part of the log ends before the end of the audit period" in answer.text
 
 
 @pytest.mark.slow

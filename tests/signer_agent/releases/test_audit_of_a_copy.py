@@ -27,6 +27,12 @@ def test_without_a_trust_file_an_agent_distrusts_only_copies_from_before_its_log
     assert ("retired keys could have forged it" in answer.text) == is_rotated
 
 
+def test_an_agent_distrusts_a_copy_that_a_former_witness_could_have_cosigned(people: CliOrg) -> None:
+    write_transfer_file("earlier", people.org.export())
+    people.org.change(log=witnessed_log("alice carol"))
+    assert "retired keys could have forged it" in people.run("alice", "audit check earlier", exit_code=7).text
+
+
 def test_an_agent_distrusts_a_copy_that_former_administrators_could_have_forged(people: CliOrg) -> None:
     forged = deepcopy(people.org)
     without_bob = replace(ROOT, signers=tuple(signer for signer in ROOT.signers if signer.name != "bob"))
