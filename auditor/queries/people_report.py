@@ -6,6 +6,7 @@ from datetime import datetime
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.replay import signed_by
+from quorumseal.audit.formatting import signers_of
 from quorumseal.audit.rows import AuditRow
 from quorumseal.frozen import Frozen
 from quorumseal.replay.policy_lookup import LoggedPolicy
@@ -27,6 +28,7 @@ def list_people(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each period during which a signer's roles stayed the same."""
     since: dict[RoleAssignment, datetime] = {}
     spans: list[tuple[RoleAssignment, datetime, datetime | None]] = []
+    signed_policy_at = {name: logged.entry.at for logged in audit.policies() for name in signers_of(logged)}
     for logged in audit.policies():
         assignments, at = _assignments_of(logged), logged.entry.at
         spans += [
@@ -36,7 +38,9 @@ def list_people(audit: AuditContext) -> Iterator[AuditRow]:
     spans += [(assignment, start, None) for assignment, start in since.items()]
     for assignment, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
         if audit.period.overlaps(start, end):
-            yield _describe(assignment, start, end, audit)
+            times = [stored.entry.at for stored in audit.store.find(signed_by(assignment.name), newest=1)]
+            times += filter(None, [signed_policy_at.get(assignment.name)])
+            yield _describe(assignment, start, end, max(times, default=None))
 
 
 def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
@@ -50,15 +54,14 @@ def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
 
 
 def _describe(
-    assignment: RoleAssignment, start: datetime, end: datetime | None, audit: AuditContext
+    assignment: RoleAssignment, start: datetime, end: datetime | None, last: datetime | None
 ) -> AuditRow:
-    last = next((stored.entry.at for stored in audit.store.find(signed_by(assignment.name), newest=1)), None)
     roles = [role for role in assignment.roles if role != EVERYONE]
     roles += ["policy administrator"] if assignment.is_administrator else []
     who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
     noun = "roles" if len(roles) > 1 else "role"
     what = f"the {noun} {names_text(roles, limit=len(roles))}" if roles else "no role"
-    signed = f"last signed on {day_text(last)}" if last else "has not signed any statements"
+    signed = f"last signed on {day_text(last)}" if last else "has not signed anything"
     return AuditRow(
         at=start,
         message=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",

@@ -173,6 +173,15 @@ def test_the_people_query_lists_each_persons_roles_over_time() -> None:
     ]
 
 
+def test_the_people_query_counts_a_signature_on_a_policy_as_activity() -> None:
+    org = auditable_org()
+    org.release(by="alice dan")
+    org.wait(30 * DAY)
+    org.change(by="alice bob")
+    last = {row["name"]: str(row["last_signed_at"])[:10] for row in ask(org, "people")}
+    assert (last["alice"], last["dan"]) == ("2024-02-07", "2024-01-08")
+
+
 def test_the_break_glass_query_lists_rejected_late_ratified_and_unratified_requests() -> None:
     org = auditable_org()
     org.reject(org.submit_request("bob", "break-glass"), "carol")
