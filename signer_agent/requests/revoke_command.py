@@ -141,9 +141,9 @@ def _join(
     draw_review(context.screen, context.record(params.release), context.viewer, digests[0], review.findings)
     ends = context.record(params.release).request(digests[0]).hold_ends
     until = f", which would end on {time_text(ends)}" if ends else ""
-    comment = obtain_consent(
-        context, f"Approve {subject}{describe_approval(approval)}{until}?", review, choices
-    )
+    also = "If it still lacks a quorum, you also request it yourself, so that no one else can cancel it."
+    question = f"Approve {subject}{describe_approval(approval)}{until}? {also}"
+    comment = obtain_consent(context, question, review, choices)
     agent.open_signing_key()
     is_approver = False
     for other in joined:
