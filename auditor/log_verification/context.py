@@ -72,9 +72,8 @@ class AuditContext(AuditScope):
         self.replay, self.period, self.fetch = replay, period, fetch
         self.state, self.store, self._trees = replay.state, replay.store, dict[int, MerkleTree]()
         self.at = replay.state.witness_state.at
-        # A false date can move an entry out of the period, so that violation belongs to every period.
         self.violations: list[Violation] = [
-            own for own in replay.detector.violations if period.has(own.at) or own.code == "statement.time"
+            violation for violation in replay.detector.violations if period.has(violation.at)
         ]
         self.split_views: dict[str, SplitViewProof] = {}
         """The verified split-view proofs, keyed by the message that describes each one."""
