@@ -324,7 +324,7 @@ func TestTheTokenAndTheApprovalMatchTheGuide(t *testing.T) {
 	findings := append([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}, ownCopies...)
 	approval := must(encode("approval", decision{
 		Signer: "bob", SignedAt: now.Format(timeLayout), Roles: []string{"security"}, Checks: []string{"scan"},
-		Request: "sha256:5ee02614ad843d7d710d330cac4dc67470b1fa2723fd6e9782ce1753c042025e",
+		Request: "sha256:ee8a9c94f8d35232d83210f6226feffca92ee02cdd881ed33f614b2aaf702382",
 		Notes:   map[string]string{"findings": digest(findings), "organization": "acme", "product": "widget"},
 	}, []subject{widget}))
 	signature := base64.StdEncoding.EncodeToString(ed25519.Sign(signingKey, message(approval)))

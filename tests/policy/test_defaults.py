@@ -171,9 +171,10 @@ def test_the_policy_summary_describes_every_part_of_the_policy() -> None:
         "Before a release is valid, the agent of alice, bob, carol, dan, or rita must verify and cosign "
         "the log. This prevents the coordinator from rewriting the log unnoticed."
     )
-    assert describe_policy(root, policy) == [
+    people, (label, machine), *rest = describe_policy(root, policy)
+    assert (label, machine.partition(" sha256:")[0]) == ("Machine signer", "ci (managers)")
+    assert [people, *rest] == [
         ("People", f"alice (engineering), bob (engineering), carol (security), dan (security), {others}"),
-        ("Machine signer", "ci (managers)"),
         ("Products", "gadget and widget"),
         ("  Release", release),
         ("  Revoke", f"Requires any 2 people, {anyone}"),

@@ -23,6 +23,7 @@ from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.policy.key_and_release_history import PolicyContext
 from quorumseal.policy.proposal_checks import check_change, check_first_policy, check_sponsored
 from quorumseal.policy.proposal_review import review_change
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
@@ -228,7 +229,9 @@ def read_answers(data: bytes) -> None:
 
 def _page(start: int, end: int, checkpoint: str, *, is_last: bool = True, of: str = "log") -> bytes:
     first = _FIRST_END[0] if checkpoint == "new" else 0
+    before = (_MARKS[b"%b%d" % (of.encode(), index)] for index in range(first, start))
     page: Any = {
+        "frontier": [b64encode(node).decode() for node in Frontier().extend(map(leaf_hash, before))[0].nodes],
         "origin": f"log.acme.example/{2 if first else 1}",
         "start_index": start - first,
         "entries": [f"<{of}{index}>" for index in range(start, end)],
@@ -264,8 +267,8 @@ def answers() -> Iterator[bytes]:
     for chosen, *said in (
         (0, (log, _page(0, 1, "", is_last=False)), (log, _page(1, size, "now"))),
         (1, (log, _page(size, size, "now"))),
-        (1, (log, _page(size - 1, end, "end", is_last=False)), (log, _page(end, len(_LOG), "new"))),
-        (1, (log, _page(1, _FORK.state.size, "fork", of="fork"))),
+        (1, (log, _page(size, end, "end", is_last=False)), (log, _page(end, len(_LOG), "new"))),
+        (1, (log, _page(size, _FORK.state.size, "fork", of="fork"))),
         (2, ("GetBundle", published), (log, _page(size, size, "now"))),
         (3, ("GetPendingChanges", pending % (_PROPOSED.policy_payload, proposal, joins))),
         (4, ("BatchGetAttachments", deferring), ("BatchGetAttachments", b'{"attachments":["Yg=="]}')),

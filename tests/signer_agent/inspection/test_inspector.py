@@ -184,12 +184,13 @@ def test_the_inspector_process_reads_every_format_despite_hostile_text_and_flood
     ],
     ids=["CycloneDX", "SPDX", "SARIF", "VEX", "unsigned provenance"],
 )
-def test_other_evidence_is_listed_without_a_warning_and_cannot_make_an_empty_scan_pass(
-    tmp_path: Path, document: object
+def test_other_evidence_is_listed_without_a_warning_and_only_an_sbom_makes_an_empty_scan_pass(
+    tmp_path: Path, document: dict[str, object]
 ) -> None:
     other = local(tmp_path, "other.json", json.dumps(document).encode())
     findings = {finding.code: finding for finding in examine(sample(evidence=(other,))).findings}
     assert (findings["evidence"].details, findings["evidence"].is_warning) == (("other.json",), False)
     empty = GRYPE | {"descriptor": {"db": {"built": START.isoformat()}}}
     scan = local(tmp_path, "scan.json", json.dumps(empty).encode())
-    assert codes_of(sample(evidence=(other, scan))) == {"vulnerabilities-unknown"}
+    is_sbom = "bomFormat" in document or "spdxVersion" in document
+    assert codes_of(sample(evidence=(other, scan))) == (set() if is_sbom else {"vulnerabilities-unknown"})

@@ -68,7 +68,7 @@ def test_an_initial_signer_joins_with_an_ssh_agent_key(
     with running_agent(monkeypatch) as directory:
         add_to_agent(directory, "secret", make_key(directory / "key", "ed25519", "secret"))
         team.environment["SSH_AUTH_SOCK"] = str(directory / "socket")
-        team.run("alice", f"join {lines['alice']} --yes --no-wait")
+        team.run("alice", f"join {lines['alice']} --key {run('ssh-add', '-l').split()[1]} --yes --no-wait")
         code = team.run("bob", f"join {lines['bob']} --new-key {PLAIN} --no-wait --json").json["code"]
         bob = team.spawn("bob", f"join --yes --code '{code}'")
         joined = team.run("alice", f"join --yes --code '{code}'").text

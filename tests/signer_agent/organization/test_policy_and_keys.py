@@ -10,8 +10,8 @@ pytestmark = pytest.mark.slow
 
 def test_init_refuses_a_policy_file_that_is_not_text(team: ProcessOrg) -> None:
     (team.computer(OPERATOR) / "policy.toml").write_bytes(b"\xff\x1b[2J")
-    refused = team.run(OPERATOR, "coordinator init acme --policy policy.toml", exit_code=3)
-    assert refused.code == "policy.incorrect"
+    refused = team.run(OPERATOR, "coordinator init acme --policy policy.toml", exit_code=2)
+    assert (refused.code, "\x1b" in refused.err) == ("usage.file", False)
 
 
 def test_an_edited_policy_is_checked_and_becomes_active_as_soon_as_it_is_signed(team: ProcessOrg) -> None:

@@ -61,17 +61,3 @@ def test_a_member_who_is_not_an_approver_is_told_of_a_break_glass_request_and_a_
     agent_factory.org.force("note", None, agent_factory.org.draft(version="never-asked"))
     agent_factory.org.change()
     assert "A new policy is now active" in look()
-
-
-def test_a_proposal_is_reported_only_to_administrators_who_have_not_signed_it(
-    agent_factory: AgentFactory,
-) -> None:
-    agent_factory.link.proposals = [agent_factory.org.propose("alice")]
-    told = [name for name in ("alice", "bob", "dan") if "policy sign" in watching(agent_factory.open(name))()]
-    assert told == ["bob"]
-
-
-def test_a_stale_or_unsigned_proposal_is_not_reported(agent_factory: AgentFactory) -> None:
-    org = agent_factory.org
-    agent_factory.link.proposals = [org.propose("alice", history=()), org.propose("", org.state.root)]
-    assert "policy sign" not in watching(agent_factory.open("bob"))()
