@@ -71,19 +71,6 @@ def open_chain(signed: SignedPolicy, pinned: str) -> tuple[Policy, bool]:
     return policy, is_post_quantum
 
 
-def seat_root_signers(root: Root, envelope: Envelope) -> dict[str, str]:
-    """Return the role that each valid signer of an envelope fills in the root's quorum.
-
-    Signatures by machine signers and by passkeys are ignored, because they may not sign a root or policy.
-    """
-    return _fill_root_seats(root, root.signers_of(envelope))
-
-
-def has_hybrid_quorum(root: Root, envelope: Envelope) -> bool:
-    """Return whether the hybrid keys that signed an envelope fill the root's quorum on their own."""
-    return _is_quorum(root, (listed for listed in root.signers_of(envelope) if listed.key.is_hybrid))
-
-
 def _check_signed_by(root: Root, envelope: Envelope) -> bool:
     """Require the root's quorum to have signed an envelope, and return whether its hybrid keys suffice."""
     signed = root.signers_of(envelope)
@@ -94,9 +81,6 @@ def _check_signed_by(root: Root, envelope: Envelope) -> bool:
 
 
 def _is_quorum(root: Root, signed: Iterable[ListedKey]) -> bool:
-    return len(_fill_root_seats(root, signed)) == count_seats(root.quorum)
-
-
-def _fill_root_seats(root: Root, signed: Iterable[ListedKey]) -> dict[str, str]:
+    """Return whether signatures fill the root's quorum. Machine signers and passkeys do not count."""
     roles_of = {signer.name: signer.roles for signer, key in signed if not (signer.machine or key.is_passkey)}
-    return fill_seats(root.quorum, roles_of)
+    return len(fill_seats(root.quorum, roles_of)) == count_seats(root.quorum)

@@ -23,7 +23,7 @@ from conformance.generator.scene import (
 )
 from quorumseal.errors import QuorumsealError, UnsupportedLibraryError
 from quorumseal.kernel.artifact_files import ArtifactFile
-from quorumseal.kernel.root_chain import has_hybrid_quorum
+from quorumseal.kernel.root_chain import _check_signed_by
 from quorumseal.kernel.status_file import merge_statuses, open_status
 from quorumseal.kernel.trust_file import read_trust
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
@@ -103,7 +103,8 @@ def test_an_unknown_witness_is_reported_before_a_revoked_one_because_an_upgrade_
     ],
 )
 def test_a_hybrid_quorum_needs_both_signatures_of_listed_administrators(labels: str, expected: bool) -> None:
-    assert has_hybrid_quorum(ROOT, sign(ROOT, labels)) is expected
+    with_classical_quorum = sign(ROOT, labels if labels.endswith("carol") else f"{labels} carol")
+    assert _check_signed_by(ROOT, with_classical_quorum) is expected
 
 
 @pytest.mark.parametrize("defect", DEFECTS)

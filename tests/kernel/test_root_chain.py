@@ -6,7 +6,7 @@ from typing import Final
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.kernel.root_chain import SignedPolicy, open_policy, seat_root_signers
+from quorumseal.kernel.root_chain import SignedPolicy, open_policy
 from tests.harness.documents import PolicyFixture, need, revoked_keys, sign, signer
 from tests.harness.example_org import FIRST, ROOT
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
@@ -103,8 +103,8 @@ def test_a_root_quorum_counts_distinct_people_and_excludes_passkeys_and_machine_
     case: str, by: str, seated: dict[str, str]
 ) -> None:
     first = PolicyFixture.create_first(MIXED, FIRST.policy, by)
-    assert seat_root_signers(first.root, first.signed.policy) == seated, case
-    assert answer(open_policy, first.signed, first.root.digest) == (OK if len(seated) == 2 else "root.quorum")
+    expected = OK if len(seated) == 2 else "root.quorum"
+    assert answer(open_policy, first.signed, first.root.digest) == expected, case
 
 
 @pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (1000, OK), (1001, MALFORMED)])
