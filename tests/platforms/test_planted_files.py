@@ -2,6 +2,7 @@
 """Tests that files and pipes that an attacker plants on a signer's computer neither run nor stop a veto."""
 
 import shlex
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Any, NoReturn
@@ -30,6 +31,7 @@ def test_saved_evidence_is_never_a_shortcut_or_a_program(name: str, tmp_path: Pa
     assert names == [f"1-{name.replace('/', '_')}.bin", "2-Tests.XML", "3-sbom"]
 
 
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no SSH key file, for lack of ssh-keygen")
 def test_a_key_file_still_opens_while_another_user_impersonates_the_ssh_agent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
