@@ -8,7 +8,7 @@ built on demand, for inclusion proofs and split-view proofs.
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import datetime
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final, TypeAlias
 
 from auditor.log_verification.coordinator_violations import Violation
@@ -17,6 +17,7 @@ from auditor.log_verification.temporary_store import TemporaryStore
 from quorumseal.audit.period import Period
 from quorumseal.audit.scope import AuditScope
 from quorumseal.audit.statement_index import AttachmentKind, AttachmentReference
+from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, leaf_hash, prove_inclusion
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import find_witnessed_status
@@ -149,6 +150,18 @@ class AuditContext(AuditScope):
             for attachment in fetched.values():
                 self.store.add_attachment(attachment)
             self._unavailable |= missing - fetched.keys()
+
+    def may_be_backdated(self, since: datetime) -> bool:
+        """Return whether a commit, policy, or violation that is dated before ``since`` may have come later.
+
+        The coordinator chooses the date of each entry. If it writes nothing for a while, it can date its next
+        entries as early as the previous one. Only a cosignature proves that an entry existed at some time.
+        """
+        proved = max((status for status, at in self.replay.witnessed_at.items() if at < since), default=-1)
+        later = map(read_entry, self.store.entries(proved + 1, self.replay.size))
+        types = {entry.type for entry in takewhile(lambda entry: entry.at < since, later)}
+        violations = (found for found in self.replay.detector.violations if (found.position or 0) > proved)
+        return bool(types & {EntryType.COMMIT, EntryType.POLICY}) or any(one.at < since for one in violations)
 
     @property
     def witnessed_until(self) -> datetime | None:

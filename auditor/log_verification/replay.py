@@ -56,6 +56,8 @@ class Replay:
         self.logs: list[SignedLog] = []
         self.split_views: list[SplitViewProof] = []
         """The split-view proofs that came with the log, which have not been verified."""
+        self.witnessed_at: dict[int, datetime] = {}
+        """Maps the position of each witnessed status entry to the time when it had enough cosignatures."""
         self.size = 0
         self._show_progress = open_ended_meter("Entries replayed")
         try:
@@ -108,6 +110,7 @@ class Replay:
             self.detector.inspect_omissions(before)
         self.state = self._inspect(staged, before).save(self.store)
         self.detector.track_obligations(entry, before, self.state)
+        self.witnessed_at.setdefault(self.state.cosignatures.witnessed_status, entry.at)
 
     def _inspect(self, staged: StagedEntry, before: LogState) -> StagedEntry:
         """Check an entry for violations, and index it. As in any replay, an invalid note has no effect."""

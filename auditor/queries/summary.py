@@ -68,6 +68,8 @@ def find_gaps(audit: AuditContext) -> list[str]:
     end = period.until or audit.at - _MAX_UNWITNESSED_TIME
     if covered is None or covered < max(end, period.since or end):
         gaps.append("The witnessed part of the log ends before the end of the audit period")
+    if period.since and audit.may_be_backdated(period.since):
+        gaps.append("Entries that were witnessed late may belong to this period. Choose an earlier --since")
     if audit.has_missing_attachments:
         problem = "This copy lacks some findings, comments, or evidence, so warnings may be missed"
         gaps.append(f"{problem}. Use an audit pack that a member exported while online")

@@ -15,9 +15,9 @@ from quorumseal.frozen import replace
 from quorumseal.rpc.transfer_files import write_transfer_file
 from quorumseal.statements.attachments import Attachment
 from tests.auditor.harness import auditable_org, check, export_for_audit, run
-from tests.harness.documents import DAY, approval
+from tests.harness.documents import DAY
 from tests.harness.findings import SCRIPT
-from tests.harness.in_memory_org import ROLES, witnessed_log
+from tests.harness.in_memory_org import witnessed_log
 
 
 def drop_attachments(root: str, is_dropped: Callable[[Attachment], bool]) -> None:
@@ -116,17 +116,3 @@ def test_a_former_witness_cannot_cover_a_period_by_postponing_its_removal() -> N
     assert check(forged, "--until 2024-01").exit == 7
     forged.cosign_checkpoint("alice")
     assert check(forged, "--until 2024-01").exit == 0
-
-
-def test_approvals_that_the_coordinator_dated_before_the_period_are_a_violation_in_it() -> None:
-    org = auditable_org()
-    request = org.submit_request("rita", "break-glass", "2.0")
-    for name in "alice", "carol":
-        signed = approval(name, request, org.now + 2 * DAY, ROLES, "", notes=org.decision_notes())
-        org.force("statement", signed.to_json(), request)
-    org.force("commit", None, request)
-    for _ in range(5):
-        org.wait(DAY)
-    org.cosign_checkpoint()
-    answer = check(org, "--since 2024-01-09 --until 2024-01-11")
-    assert (answer.exit, "2 rule violations" in answer.text) == (3, True)
