@@ -86,6 +86,9 @@ class ViolationDetector:
             what = f"{statement.signer}'s {statement_noun(statement)} {about}"
             message = f"The coordinator accepted {what}, although {reason_text(error)}"
             self._add("admitted", message, entry.at, before.size)
+            # A false date must not move the violation out of the period in which the statement was signed.
+            if statement.signed_at > entry.at + MAX_CLOCK_SKEW:
+                self._add("admitted", message, statement.signed_at, before.size)
 
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
         """Record a violation if a commit or abort entry does not match the outcome that the rules require."""

@@ -25,12 +25,6 @@ def complete_an_emergency(org: InMemoryOrg) -> None:
     assert org.ceremony_state_of(request).is_committed
 
 
-def log_an_approval_too_early(org: InMemoryOrg) -> None:
-    request = org.submit_request()
-    signed = approval("alice", request, org.now + 2 * DAY, ROLES, "", notes=org.decision_notes())
-    org.force("statement", signed.to_json(), request)
-
-
 def void_a_key_block(org: InMemoryOrg) -> None:
     policy = org.state.policy
     keys = keys_of("alice", policy, org.state.root)
@@ -49,9 +43,7 @@ def pass_days(org: InMemoryOrg, count: int) -> None:
         org.wait(DAY)
 
 
-@pytest.mark.parametrize(
-    "act", [complete_an_emergency, log_an_approval_too_early, void_a_key_block, change_the_policy]
-)
+@pytest.mark.parametrize("act", [complete_an_emergency, void_a_key_block, change_the_policy])
 @pytest.mark.parametrize("is_witnessed_in_time", [False, True])
 def test_a_period_is_complete_only_if_what_came_before_it_was_witnessed_before_it(
     act: Callable[[InMemoryOrg], None], is_witnessed_in_time: bool
@@ -78,3 +70,18 @@ def test_a_request_that_is_waiting_when_a_period_begins_needs_no_cosignature() -
     pass_days(org, 5)
     org.cosign_checkpoint()
     assert check(org, PERIOD).exit == 0
+
+
+def test_a_stolen_witness_key_cannot_move_honest_approvals_out_of_the_period() -> None:
+    org = auditable_org()
+    request = org.submit_request("rita", "break-glass", "2.0")
+    for name in "alice", "carol":
+        signed = approval(name, request, org.now + 2 * DAY, ROLES, "", notes=org.decision_notes())
+        org.force("statement", signed.to_json(), request)
+    org.force("commit", None, request)
+    org.force("status", {"head": org.state.witness_state.head})
+    org.cosign_checkpoint("bob")
+    pass_days(org, 5)
+    org.cosign_checkpoint()
+    answer = check(org, PERIOD)
+    assert (answer.exit, "2 rule violations" in answer.text) == (3, True)
