@@ -74,7 +74,8 @@ def split_view_error(home: AgentHome, other: QuorumsealError | None = None) -> U
     reason = "The coordinator has signed two histories of the log (a split view), so a new log is required"
     next_step = "This agent signs nothing else. Warn your colleagues, and export the proof for the auditor:"
     error = UserFacingError("log.fork", reason, next_step, command=home.command(_EXPORT_LOG))
-    if also := other and explain(other, home.option):
+    if other is not None:
+        also = explain(other, home.option)
         error.warnings = (f"{also.reason}. {also.next_step} {also.command}".rstrip(),)
     return error
 

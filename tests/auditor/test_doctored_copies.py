@@ -98,7 +98,9 @@ def test_fewer_cosignatures_than_the_threshold_do_not_cover_a_period() -> None:
 def test_a_pack_that_lacks_its_evidence_is_incomplete() -> None:
     org = auditable_org()
     digest = org.attach("3 critical vulnerabilities")
-    org.release(notes={**org.draft().notes, "evidence": [{"name": "scan.json", "attachment": digest}]})
+    org.release(
+        notes={**(org.draft().notes or {}), "evidence": [{"name": "scan.json", "attachment": digest}]}
+    )
     assert run(f"audit export pack --log {export_for_audit(org)}").exit == 0
     drop_attachments(org.trust.root, lambda attachment: attachment.digest == digest)
     assert run("audit check pack --trust trust.json").exit == 7

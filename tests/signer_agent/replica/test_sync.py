@@ -205,7 +205,8 @@ def test_an_agent_that_is_ahead_or_diverged_follows_a_new_log_only_if_it_loses_n
     other.now = max(other.now, before.witness_state.at)
     agent_factory.link.start_new_log()
     if loses_a_request:
-        assert (code_of(dan.sync), dan.state) == ("log.seal", before)
+        has_seen_conflict = statuses_on_the_other_branch > (0 if has_noticed else 1)
+        assert (code_of(dan.sync), dan.state) == ("log.fork" if has_seen_conflict else "log.seal", before)
     else:
         assert dan.sync().checkpoint == other.state.checkpoint
         assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint
