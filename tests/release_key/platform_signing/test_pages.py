@@ -74,8 +74,9 @@ class Reader:
         if asked.exit:
             self.workshop.run(f"{line} {options}")
         release, files = shlex.split(line)[2:4]
+        own_copy = "" if "--image" in line else self.directory / files  # An image cannot be named as a file.
         for name in ("bob", "carol"):
-            self.team.run(name, f"approve {release} {self.directory / files} {options}")
+            self.team.run(name, f"approve {release} {own_copy} {options}")
 
     def follow(self, heading: str, *builds: str, request_options: str = "") -> None:
         """Follow the trial on one computer, with the commands from the section about one format."""
