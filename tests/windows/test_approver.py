@@ -29,7 +29,7 @@ pytestmark = pytest.mark.slow
 def run_all(org: ProcessOrg, *lines: str) -> dict[str, tuple[int, str]]:
     """Run commands in one process on Bob's computer, and return their exit codes and outputs."""
     results = org.finish(org.spawn_python("bob", windows_path(GUEST / "commands.py"), *lines)).json
-    return {line: (code, text) for line, (code, text) in results.items()}
+    return {line: (code, " ".join(text.split())) for line, (code, text) in results.items()}
 
 
 def test_a_windows_user_requests_approves_fetches_and_verifies(org: ProcessOrg) -> None:

@@ -19,5 +19,5 @@ for line in sys.argv[1:]:
             code = 1
             traceback.print_exc()
     out.flush()
-    results[line] = [code, " ".join(data.getvalue().decode().split())]
+    results[line] = [code, data.getvalue().decode().replace("\r\n", "\n")]
 print(json.dumps(results))
