@@ -474,6 +474,7 @@ def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarn
     run_releases(team, range(15))
     team.run("alice", f"request widget@2.0 {team.build('2.0')} --yes")
     team.run("bob", "reject widget@2.0 --reason 'It loses rows.' --yes")
+    site.wait_for_delivery("1.14", "delivered")  # After a policy change, it would need `quorumseal publish`.
     team.run("alice", "policy edit --renew --yes")
     team.sign_proposal("bob")
     team.run("alice", "fetch widget@2.0", exit_code=None)
