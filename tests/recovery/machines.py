@@ -27,7 +27,7 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.inspection.inspector_runner import InspectionResult
 from signer_agent.publisher.publisher import Publisher
-from signer_agent.releases import confirmations
+from signer_agent.releases import bundle_download, confirmations
 from tests.harness.consumer_dir import run
 from tests.harness.process_org import CommandResult, free_address
 
@@ -128,6 +128,8 @@ def open_machines(directory: Path) -> Iterator[Machines]:
             patch.setattr(confirmations, "MAX_WAIT_SECONDS", 0)
             # The test decides what reaches the signing host, and when (see ``signing_host``).
             patch.setitem(SERVICES, "release_key", lambda *_: None)
+            # Without that service, every download of a bundle would wait in vain for signatures.
+            patch.setattr(bundle_download, "MAX_SIGNING_SECONDS", -1)
             yield machines
     finally:
         machines.stop_coordinator()
