@@ -150,7 +150,8 @@ def test_the_agent_witnesses_holds_a_lock_and_stops_cleanly(org: ProcessOrg) -> 
     agent = start_agent(org, "SIGINT")
     cosigned = org.computer("bob") / ".quorumseal/cosigned"
     before = cosigned.read_bytes() if cosigned.exists() else b""
-    org.run("carol", "approve widget@4.0 --yes")
+    # Carol could witness an approval before Bob's agent sees it, but every witness must confirm a rejection.
+    org.run("carol", "reject widget@4.0 --reason Late. --yes")
     wait_for_change(cosigned, before)
     results = run_all(org, "agent run", "doctor")
     assert "[agent.running]" in results["agent run"][1]
