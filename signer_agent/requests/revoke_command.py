@@ -105,9 +105,8 @@ def _find_joinable(context: CommandContext, draft: Request) -> list[Review]:
     """
     agent, joinable = context.agent, []
     own = {found.code for found in review_request(agent, draft, LocalArtifacts(), {}).warnings}
-    ceremonies = agent.history.ceremonies_like(draft)
-    most_advanced_first = sorted(ceremonies, key=lambda ceremony: -len(ceremony.decisions))
-    for ceremony in most_advanced_first:
+    # The request that is closest to its quorum comes first.
+    for ceremony in sorted(agent.history.ceremonies_like(draft), key=lambda other: -len(other.decisions)):
         request = ceremony.request
         is_colleagues = request.action is draft.action and request.signer != context.name
         if not (is_colleagues and is_awaited(context, ceremony)):
@@ -142,7 +141,8 @@ def _join(
     ends = context.record(params.release).request(digests[0]).hold_ends
     until = f", which would end on {time_text(ends)}" if ends else ""
     also = "If it still lacks a quorum, you also request it yourself, so that no one else can cancel it."
-    question = f"Approve {subject}{describe_approval(approval)}{until}? {also}"
+    question = f"Approve {subject}{describe_approval(approval)}{until}?"
+    question += f" {also}" if _may_request(context, draft) else ""
     comment = obtain_consent(context, question, review, choices)
     agent.open_signing_key()
     is_approver = False
@@ -171,11 +171,10 @@ def _is_approved(context: CommandContext, digests: Sequence[str]) -> bool:
 
 
 def _may_request(context: CommandContext, draft: RequestDraft) -> bool:
-    try:
+    with suppress(QuorumsealError):
         check_draft(context.agent, draft.request)
-    except QuorumsealError:
-        return False
-    return True
+        return True
+    return False
 
 
 def _choose_artifacts(

@@ -215,6 +215,18 @@ def test_the_last_approver_of_a_revocation_is_told_to_remove_the_release_key_sig
     assert "Remove widget@1.0.signatures from" in people.run("carol", line).text
 
 
+@pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES), rule("revoke", QUORUM, "engineering")))
+@pytest.mark.parametrize(("who", "may_request"), [("bob", True), ("carol", False)])
+def test_the_prompt_of_a_revocation_announces_a_second_request_only_if_the_approver_can_make_one(
+    people: CliOrg, who: str, may_request: bool
+) -> None:
+    people.org.release()
+    people.org.submit_request("alice", "revoke")
+    shown = people.run(who, "revoke widget@1.0 --reason Bad", "yes").text
+    assert ("you also request it yourself" in shown) == may_request
+    assert len(people.org.state.open_ceremonies) == 1 + may_request
+
+
 def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:
     dist = people.directory / "dist"
     (dist / "docs").mkdir(parents=True)
