@@ -7,6 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
+from quorumseal.replay.log_state import LogState
 from quorumseal.statements.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer, subject
@@ -364,3 +365,21 @@ def test_an_earlier_hold_does_not_make_an_open_revocation_look_confirmed(people:
     answer = people.run("alice", "approve --reapprove --yes --json").json
     assert resumed.digest in people.org.state.open_ceremonies
     assert not answer.get("confirmed")
+
+
+def test_a_confirmed_revocation_does_not_hide_that_another_one_lacks_its_quorum(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(LogState, "shortfalls", lambda *_: [])  # Every logged stop is confirmed at once.
+    requests = []
+    for version in "1.0", "2.0":
+        files = (subject(content=version.encode()),)
+        people.org.release(version, artifacts=files)
+        requests.append(people.org.submit_request("rita", "revoke", version, artifacts=files))
+        people.run("alice", f"approve widget@{version} --yes --request {requests[-1].digest}")
+    people.org.change()
+    completed, still_open = map(people.org.resume, requests)
+    people.run("carol", f"approve widget@1.0 --yes --request {completed.digest}")
+    answer = people.run("alice", "approve --reapprove --yes --json").json
+    assert [*people.org.state.open_ceremonies] == [still_open.digest]
+    assert (answer["done"], answer["confirmed"]) == (True, False)
