@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The input to every audit query: a verified log, the audit period, and the available attachments.
 
-The period only filters results; the whole log is always verified. The Merkle trees of the replayed logs are
-built on demand, for inclusion proofs and split-view proofs.
+The whole log is always verified. The period selects the results, and decides which gaps in the evidence make
+an audit incomplete. The Merkle trees of the replayed logs are built on demand, for inclusion proofs and
+split-view proofs.
 """
 
 from collections import defaultdict

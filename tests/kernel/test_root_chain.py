@@ -89,21 +89,20 @@ def test_a_policy_must_name_and_be_signed_by_the_latest_root(
 
 
 @pytest.mark.parametrize(
-    ("case", "by", "seated"),
+    ("case", "by", "expected"),
     [
-        ("two persons", "ann ben", {"ann": "staff", "ben": "board"}),
-        ("a security key, and a stranger", "ann/stick ben mallory", {"ann": "staff", "ben": "board"}),
-        ("one person with two keys and two roles", "ann ann/stick", {"ann": "board"}),
-        ("a passkey", "ann ben/phone", {"ann": "board"}),
-        ("a machine", "ben bot", {"ben": "board"}),
-        ("a person in another role", "ben cy", {"ben": "board"}),
+        ("two persons", "ann ben", OK),
+        ("a security key, and a stranger", "ann/stick ben mallory", OK),
+        ("one person with two keys and two roles", "ann ann/stick", "root.quorum"),
+        ("a passkey", "ann ben/phone", "root.quorum"),
+        ("a machine", "ben bot", "root.quorum"),
+        ("a person in another role", "ben cy", "root.quorum"),
     ],
 )
 def test_a_root_quorum_counts_distinct_people_and_excludes_passkeys_and_machine_signers(
-    case: str, by: str, seated: dict[str, str]
+    case: str, by: str, expected: str
 ) -> None:
     first = PolicyFixture.create_first(MIXED, FIRST.policy, by)
-    expected = OK if len(seated) == 2 else "root.quorum"
     assert answer(open_policy, first.signed, first.root.digest) == expected, case
 
 
