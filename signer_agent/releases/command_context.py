@@ -71,14 +71,12 @@ class CommandContext:
         as_json: Whether ``--json`` was given.
         screen: The output for people. With ``--json``, it is standard error instead of standard output.
         viewer: The signer's name and the options to repeat in suggested commands.
-        decided: The digests of the requests that the user has decided on during this command.
     """
 
     def __init__(self, agent: Agent, options: AgentOptions) -> None:
         self.agent, self.name = agent, agent.settings.name
         self.as_json: bool = options.json
         self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
-        self.decided: list[str] = []
         self._typed: tuple[str, ...] = options.typed
         self._out: str | None = options.out
         paths = {"--from": options.source, "--out": self._out}
@@ -204,7 +202,6 @@ class CommandContext:
             requests: The digests of the requests that the user decided on. For a rejection, or an
                 approved hold or revocation, this method waits for the confirmation and reports it.
         """
-        self.decided += requests
         is_known = bool(ceremonies_of(self.agent.history, *release))
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)

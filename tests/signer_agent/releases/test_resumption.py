@@ -343,31 +343,7 @@ def test_resuming_a_request_shows_its_files_and_warns_of_its_lift(people: CliOrg
     assert f"Files {ARTIFACT} ! The request lifts a revocation" in shown
 
 
-def test_the_json_of_a_renewed_revocation_says_that_it_is_not_confirmed(people: CliOrg) -> None:
-    people.org.release()
-    request = people.org.submit_request("rita", "revoke")
-    people.run("alice", f"approve widget@1.0 --yes --request {request.digest}")
-    people.org.change()
-    people.run("carol", f"approve widget@1.0 --yes --request {people.org.resume(request).digest}")
-    answer = people.run("alice", "approve --reapprove --yes --json").json
-    assert (answer["confirmed"], bool(answer["unconfirmed"])) == (False, True)
-
-
-def test_an_earlier_hold_does_not_make_an_open_revocation_look_confirmed(people: CliOrg) -> None:
-    people.org.release()
-    people.org.release(action="hold")
-    request = people.org.submit_request("rita", "revoke")
-    people.run("alice", f"approve widget@1.0 --yes --request {request.digest}")
-    people.org.change()
-    resumed = people.org.resume(request)
-    for name in "alice", "bob", "carol", "dan":
-        people.run(name, "list")
-    answer = people.run("alice", "approve --reapprove --yes --json").json
-    assert resumed.digest in people.org.state.open_ceremonies
-    assert not answer.get("confirmed")
-
-
-def test_a_confirmed_revocation_does_not_hide_that_another_one_lacks_its_quorum(
+def test_the_json_of_a_reapproval_does_not_let_one_confirmed_revocation_speak_for_another(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(LogState, "shortfalls", lambda *_: [])  # Every logged stop is confirmed at once.
@@ -382,4 +358,5 @@ def test_a_confirmed_revocation_does_not_hide_that_another_one_lacks_its_quorum(
     people.run("carol", f"approve widget@1.0 --yes --request {completed.digest}")
     answer = people.run("alice", "approve --reapprove --yes --json").json
     assert [*people.org.state.open_ceremonies] == [still_open.digest]
-    assert (answer["done"], answer["confirmed"]) == (True, False)
+    assert answer == {"done": True, "left_out": {}}
+    assert people.run("alice", "wait --confirmed --timeout 0", exit_code=None).exit != 0
