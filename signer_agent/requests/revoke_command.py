@@ -142,8 +142,8 @@ def _join(
     until = f", which would end on {time_text(ends)}" if ends else ""
     also = "If it still lacks a quorum, you also request it yourself, so that no one else can cancel it."
     question = f"Approve {subject}{describe_approval(approval)}{until}?"
-    question += f" {also}" if _may_request(context, draft) else ""
-    comment = obtain_consent(context, question, review, choices)
+    may_request = _may_request(context, draft)
+    comment = obtain_consent(context, f"{question} {also}" if may_request else question, review, choices)
     agent.open_signing_key()
     is_approver = False
     for other in joined:
@@ -155,7 +155,7 @@ def _join(
             agent.sync()
         if _is_approved(context, digests):
             break
-    if not (_is_approved(context, digests) or (is_approver and not _may_request(context, draft))):
+    if not _is_approved(context, digests) and (may_request or not is_approver):
         own = find_same_request(agent, params, draft.request) or send_request(agent, draft)
         agent.resend(own)  # The request of an earlier run may not have reached the log.
         digests.append(own.digest)

@@ -10,7 +10,7 @@ from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.statement_checks import read_statement
 from quorumseal.statements.notes import Extension, Report
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
+from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rejection, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.harness.keys import key
 
@@ -225,6 +225,36 @@ def test_the_prompt_of_a_revocation_announces_a_second_request_only_if_the_appro
     shown = people.run(who, "revoke widget@1.0 --reason Bad", "yes").text
     assert ("you also request it yourself" in shown) == may_request
     assert len(people.org.state.open_ceremonies) == 1 + may_request
+
+
+def test_an_approver_signs_no_second_request_that_the_prompt_did_not_announce(people: CliOrg) -> None:
+    people.org.release()
+    own = people.org.submit_request("bob", "revoke")
+    colleagues = people.org.submit_request("alice", "revoke")
+
+    def abort_during_the_prompt() -> str:
+        people.org.force("abort", {"ending": str(EndReason.EXPIRED)}, own)
+        return "yes"
+
+    shown = people.run("bob", "revoke widget@1.0 --reason Bad", abort_during_the_prompt).text
+    assert "you also request it yourself" not in shown
+    assert [*people.org.state.open_ceremonies] == [colleagues.digest]
+
+
+def test_a_canceled_revocation_that_the_coordinator_keeps_open_is_not_taken_for_a_new_one(
+    people: CliOrg,
+) -> None:
+    org, line = people.org, "revoke widget@1.0 --reason Malware --yes --json"
+    org.release()
+    people.run("rita", line)
+    canceled = people.ceremony_states()[-1].request
+    org.force(
+        "statement",
+        rejection("rita", canceled, org.now, "release", notes={"cancels": True}).to_json(),
+        canceled,
+    )
+    org.cosign_checkpoint("alice bob carol")
+    assert people.run("rita", line, exit_code=3).code == "request.open_exists"
 
 
 def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:
