@@ -88,6 +88,7 @@ class ViolationDetector:
             self._add("admitted", message, entry.at, before.size)
             # A false date must not move the violation out of the period in which the statement was signed.
             if statement.signed_at > entry.at + MAX_CLOCK_SKEW:
+                message += f", in an entry that is dated {time_text(entry.at)}"
                 self._add("admitted", message, statement.signed_at, before.size)
 
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
