@@ -70,10 +70,14 @@ class StopReport(Frozen, kw_only=True):
         return exit_code_of(_UNCONFIRMED) if self.machines else ExitCode.DONE
 
     def to_json(self, exit_code: int | None = None) -> dict[str, object]:
-        """Return the fields to add to a command's JSON. Pass the command's exit code if it has its own."""
-        fields = {"confirmed": self.is_confirmed, "unconfirmed": sorted(self.people | self.machines)}
+        """Return the fields to add to a command's JSON. Pass the command's exit code if it has its own.
+
+        A confirmed report has no fields, because its stops may not be all of those that the user intended.
+        Only ``wait --confirmed`` checks that, so only that command tells a script that it is safe.
+        """
+        fields = {"confirmed": False, "unconfirmed": sorted(self.people | self.machines)}
         has_failed = (self.exit_code if exit_code is None else exit_code) == ExitCode.WAITING
-        return {**fields, **({"code": _UNCONFIRMED} if has_failed else {})} if self.subject else {}
+        return {} if self.is_confirmed else {**fields, **({"code": _UNCONFIRMED} if has_failed else {})}
 
     @property
     def summary(self) -> str:

@@ -131,7 +131,7 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
         report = replace(report, subject="any rejection, hold, revocation, or policy in the current log")
     exit_code = report.exit_code if report.is_confirmed or report.approved else ExitCode.WAITING
     if context.as_json:
-        print_json(report.to_json(exit_code))
+        print_json({"confirmed": report.is_confirmed, "unconfirmed": [], **report.to_json(exit_code)})
     else:
         report.draw(context.screen, agent)
     return exit_code

@@ -19,10 +19,10 @@ def test_running_agents_confirm_a_policy_a_veto_and_a_revocation(team: ProcessOr
     # On a busy computer, the agents may need more than the five seconds for which a command waits.
     team.run("carol", "reject widget@1.1 --reason Malware. --yes", exit_code=None)
     team.run("carol", "wait --confirmed")
-    assert team.run("carol", "show widget@1.1 --json").json["confirmed"] is True
+    assert "unconfirmed" not in team.run("carol", "show widget@1.1 --json").json
 
     team.run("alice", "revoke widget@1.0 --reason Broken. --yes")
     team.run("carol", "revoke widget@1.0 --reason Broken. --yes", exit_code=None)
     team.run("carol", "wait --confirmed")
-    assert team.run("carol", "show widget@1.0 --json").json["confirmed"] is True
+    assert "unconfirmed" not in team.run("carol", "show widget@1.0 --json").json
     assert "no rule violations" in team.run("carol", "audit check", exit_code=None).text

@@ -257,6 +257,31 @@ def test_a_canceled_revocation_that_the_coordinator_keeps_open_is_not_taken_for_
     assert people.run("rita", line, exit_code=3).code == "request.open_exists"
 
 
+def test_a_revocation_that_the_user_adopted_from_a_thief_is_not_confirmed_after_its_cancellation(
+    people: CliOrg,
+) -> None:
+    people.org.release()
+    planted = people.org.submit_request("rita", "revoke")
+    assert "already requested" in people.run("rita", "revoke widget@1.0 --reason Malware --yes").text
+    people.org.cancel(planted, "rita")
+    people.org.cosign_checkpoint("alice bob carol")
+    assert "has not taken effect" in people.run("rita", "wait --confirmed --timeout 0", exit_code=3).text
+
+
+def test_the_confirmed_cancellation_of_a_revocation_is_not_reported_to_a_script(people: CliOrg) -> None:
+    people.org.release()
+
+    def cancel_with_a_stolen_key(envelope: Envelope) -> None:
+        people.link.take_now(envelope)
+        people.org.cancel(people.ceremony_states()[-1].request, "rita")
+        people.org.cosign_checkpoint("alice bob carol")
+
+    people.link.take = cancel_with_a_stolen_key
+    for line in "revoke widget@1.0 --reason Malware --yes", "show widget@1.0", "list":
+        assert "confirmed" not in people.run("rita", f"{line} --json").json
+    people.run("rita", "wait --confirmed --timeout 0", exit_code=3)
+
+
 def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:
     dist = people.directory / "dist"
     (dist / "docs").mkdir(parents=True)
