@@ -39,6 +39,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_group,
 )
+from signer_agent.replica.own_stops import remember_statement
 from signer_agent.startup import open_agent
 
 STATE_CODES: Final = {
@@ -192,6 +193,7 @@ class CommandContext:
         more: Mapping[str, object] | None = None,
         *,
         requests: Sequence[str] = (),
+        rejects: bool = False,
     ) -> int:
         """Print the result of a command and the release's new status, and return the exit code.
 
@@ -201,7 +203,11 @@ class CommandContext:
             more: Additional fields for the JSON output.
             requests: The digests of the requests that the user decided on. For a rejection, or an
                 approved hold or revocation, this method waits for the confirmation and reports it.
+            rejects: Whether the user opposes those requests. Otherwise, the user now relies on each hold or
+                revocation among them, even if a thief had signed first and the command signed nothing.
         """
+        for ceremony in filter(None, map(self.agent.history.find_ceremony, () if rejects else requests)):
+            remember_statement(self.agent.home, ceremony.request, self.agent.history)
         is_known = bool(ceremonies_of(self.agent.history, *release))
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)

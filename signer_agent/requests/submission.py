@@ -106,8 +106,8 @@ def submit_request(
     request, subject = earlier or draft.request, describe_request(draft.request)
     if earlier is None:
         check_new_request(agent, params, request)
-    else:
-        # If the log lacks the request, only the coordinator's response shows whether the coordinator is
+    elif earlier.digest not in agent.state.open_ceremonies:
+        # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
         agent.resend(earlier)
     # With --yes, nobody reads whose files a request reuses, and they could be an attacker's.

@@ -291,3 +291,48 @@ def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg)
     (dist / ARTIFACT).write_bytes(GOOD)
     people.run("rita", "request widget@1.0 dist --yes")
     assert people.ceremony_states()[0].request.artifacts == (subject(),)
+
+
+def test_a_revocation_that_a_thief_approved_in_the_users_name_is_not_confirmed_after_its_cancellation(
+    people: CliOrg,
+) -> None:
+    people.org.release()
+    request = people.org.approve(people.org.submit_request("rita", "revoke"), "alice")
+    shown = people.run("alice", f"approve widget@1.0 --yes --request {request.digest}").text
+    assert "already approved" in shown
+    people.org.cancel(request, "rita")
+    people.org.cosign_checkpoint("alice bob carol")
+    people.run("alice", "wait --confirmed --timeout 0", exit_code=3)
+
+
+def test_an_air_gapped_agent_also_remembers_a_revocation_that_it_adopted(people: CliOrg) -> None:
+    people.org.release()
+    planted = people.org.submit_request("rita", "revoke")
+    people.run("bob", "fetch --log before.transfer")
+    people.run("rita", "revoke widget@1.0 --reason Malware --yes --from before.transfer --out rita.transfer")
+    people.org.cancel(planted, "rita")
+    people.org.cosign_checkpoint("alice bob carol")
+    people.run("bob", "fetch --log after.transfer")
+    people.run("rita", "wait --confirmed --timeout 0 --from after.transfer", exit_code=3)
+
+
+@pytest.mark.parametrize("roles", ["", "engineering"])
+def test_a_thiefs_mere_rejection_does_not_take_the_place_of_a_veto(people: CliOrg, roles: str) -> None:
+    request = people.org.submit_request()
+    people.org.submit(rejection("carol", request, people.org.now, roles))
+    assert "You vetoed" in people.run("carol", "reject widget@1.0 --reason Malware --yes").text
+    assert "carol" in people.org.ceremony_state_of(request).vetoed_by
+
+
+def test_a_thiefs_cancellation_does_not_take_the_place_of_a_veto(people: CliOrg) -> None:
+    request = people.org.cancel(people.org.submit_request(), "carol")
+    people.org.release()
+    people.run("carol", f"reject widget@1.0 --reason Malware --yes --request {request.digest}", exit_code=3)
+
+
+def test_an_old_request_for_a_hold_does_not_take_the_place_of_a_new_one(people: CliOrg) -> None:
+    people.org.release()
+    at = people.org.now - 4 * DAY
+    people.org.force_request("rita", "hold", signed_at=at, expires=at + 7 * DAY)
+    refused = people.run("rita", "hold widget@1.0 --reason Malware --yes", exit_code=3)
+    assert refused.code == "request.open_exists"
