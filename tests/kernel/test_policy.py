@@ -100,3 +100,7 @@ def test_a_rule_is_found_by_action_and_product() -> None:
 def test_a_policys_lineage_is_its_history_followed_by_its_own_digest() -> None:
     policy = policy_with(history=(FOREIGN, FIRST.policy.digest))
     assert policy.lineage == (FOREIGN, FIRST.policy.digest, policy.digest)
+
+
+def test_the_duration_of_a_rule_has_the_name_that_the_specification_gives_it() -> None:
+    assert rule("hold", TWO, "a", duration=DAY).to_json()["lasts_seconds"] == 86_400

@@ -178,6 +178,10 @@ def test_a_new_policy_must_extend_the_previous_policy_and_its_outcomes(
     assert answer_to(heirs_ledger(), adoption(HEIR.next(INITIAL_SIGNERS, **changes))) == expected, case
 
 
+def test_a_policy_cannot_have_seen_another_list_while_the_log_has_no_outcomes() -> None:
+    assert answer_to(ledger_after([]), adoption(FIRST.next(INITIAL_SIGNERS, seen=FOREIGN))) == OUTCOMES
+
+
 def test_a_new_policy_for_the_same_log_cannot_inherit_outcomes() -> None:
     assert answer_to(heirs_ledger(), adoption(HEIR.next(INITIAL_SIGNERS), OLD, REVOKED)) == OUTCOMES
 
