@@ -135,10 +135,11 @@ def _join(
     An open request already pauses the delivery, but its requester could cancel it or let it expire.
     """
     agent, review, choices = context.agent, joined[0], ApprovalOptions.of(options)
-    subject, digests = describe_request(review.request), [own.request.digest for own in joined]
+    subject, digests = describe_request(review.request), list[str]()
     approval = draft_checked_approval(context, review, choices)
-    draw_review(context.screen, context.record(params.release), context.viewer, digests[0], review.findings)
-    ends = context.record(params.release).request(digests[0]).hold_ends
+    record = context.record(params.release)
+    draw_review(context.screen, record, context.viewer, review.request.digest, review.findings)
+    ends = record.request(review.request.digest).hold_ends
     until = f", which would end on {time_text(ends)}" if ends else ""
     also = "If it still lacks a quorum, you also request it yourself, so that no one else can cancel it."
     question = f"Approve {subject}{describe_approval(approval)}{until}?"
@@ -147,6 +148,7 @@ def _join(
     agent.open_signing_key()
     is_approver = False
     for other in joined:
+        digests.append(other.request.digest)
         try:
             approve_sent(agent, other.request, approval, other, comment)
             is_approver = True

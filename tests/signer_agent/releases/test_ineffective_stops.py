@@ -151,7 +151,7 @@ def test_an_unconfirmed_revocation_does_not_make_a_late_veto_confirmed(people: C
     org = people.org
     org.release(action="break-glass", witness="bob")
     vetoed = org.submit_request()
-    org.reject(vetoed, "carol")
+    people.run("carol", f"{VETO} --request {vetoed.digest}", exit_code=None)
     org.cosign_checkpoint("bob")
     org.release(action="revoke", witness="")
     result = people.run("carol", f"{VETO} --request {vetoed.digest} --json").json

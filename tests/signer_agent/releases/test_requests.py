@@ -336,3 +336,37 @@ def test_an_old_request_for_a_hold_does_not_take_the_place_of_a_new_one(people: 
     people.org.force_request("rita", "hold", signed_at=at, expires=at + 7 * DAY)
     refused = people.run("rita", "hold widget@1.0 --reason Malware --yes", exit_code=3)
     assert refused.code == "request.open_exists"
+
+
+def test_a_thiefs_mere_rejection_does_not_take_the_place_of_a_cancellation(people: CliOrg) -> None:
+    org = people.org
+    request = org.submit_request()
+    org.escalate(request, "alice")
+    org.submit(rejection("carol", request, org.now, ""))
+    org.force("abort", {"ending": str(EndReason.EXPIRED)}, request)
+    people.run("carol", f"cancel widget@1.0 --yes --request {request.digest}", exit_code=3)
+
+
+def test_a_thiefs_late_veto_does_not_answer_for_an_air_gapped_signer(people: CliOrg) -> None:
+    org = people.org
+    request = org.submit_request()
+    org.approve(org.escalate(request, "alice"), "bob dan")
+    org.wait(org.settings.veto_window)
+    org.cosign_checkpoint("alice bob carol")
+    org.reject(request, "carol")
+    people.run("bob", "fetch --log log.transfer")
+    line = f"reject widget@1.0 --reason Malware --yes --request {request.digest}"
+    people.run("carol", f"{line} --from log.transfer --out carol.transfer", exit_code=3)
+
+
+def test_a_hold_that_completes_one_request_does_not_wait_for_a_later_one(people: CliOrg) -> None:
+    org = people.org
+    org.release()
+    at = org.now - 0.75 * DAY
+    older = org.force_request("bob", "hold", signed_at=at, expires=at + 3 * DAY)
+    people.run("carol", f"approve widget@1.0 --yes --request {older.digest}")
+    org.submit_request("rita", "hold")
+    people.run("alice", "hold widget@1.0 --reason Malware --yes")
+    org.cosign_checkpoint("alice bob carol")
+    assert org.ceremony_state_of(older).is_committed
+    people.run("alice", "wait --confirmed --timeout 0")
