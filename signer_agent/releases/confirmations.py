@@ -31,6 +31,7 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import describe_request, read_release
+from signer_agent.replica.own_stops import list_own_stops
 from signer_agent.signing.statements import now
 
 MAX_WAIT_SECONDS: Final = 5.0
@@ -231,22 +232,23 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
 
 
 def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[CeremonyState]:
-    """Yield the releases that a veto or the user's cancellation would have stopped, had it come earlier."""
+    """Yield the releases that a veto or a cancellation would have stopped, had it come earlier.
+
+    A cancellation counts only if the user signed or submitted it.
+    """
     for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
         stopped = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
         request, signed = stopped.request, stopped.decisions[-1]
         label = index_keys.released(request.product, request.version)
         found = find_ceremonies(agent.history, label) if request.action.releases else []
         releases = [release for release in found if release.chain[-1].position < stop.position]
+        is_ratified = any(release.request.action is Action.RELEASE for release in releases)
         if is_veto(signed, stopped.ceremony):
             yield from releases
-        elif is_cancellation(signed.decision) and signed.decision.signer == agent.settings.name:
-            is_ratified = any(release.request.action is Action.RELEASE for release in releases)
-            yield from (
-                own
-                for own in releases
-                if not is_ratified and stops_emergency(request, own.request, agent.history)
-            )
+        elif is_cancellation(signed.decision) and not is_ratified:
+            is_own = signed.decision.signer == agent.settings.name
+            if is_own or signed.decision.digest in list_own_stops(agent.home, agent.history):
+                yield from (own for own in releases if stops_emergency(request, own.request, agent.history))
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:

@@ -4,13 +4,15 @@
 import pytest
 
 from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
 from quorumseal.replay.statement_checks import read_statement
+from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.statements.notes import Extension, Report
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rejection, rule, subject
+from tests.harness.documents import ARTIFACT, DAY, GOOD, approval, names, rejection, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.harness.keys import key
 
@@ -370,3 +372,31 @@ def test_a_hold_that_completes_one_request_does_not_wait_for_a_later_one(people:
     org.cosign_checkpoint("alice bob carol")
     assert org.ceremony_state_of(older).is_committed
     people.run("alice", "wait --confirmed --timeout 0")
+
+
+@pytest.mark.parametrize("is_forged", [False, True])
+def test_a_submitted_file_cannot_make_a_cancellation_look_repeated(people: CliOrg, is_forged: bool) -> None:
+    org = people.org
+    request = org.approve(org.submit_request(), "carol")
+    own_approval = replace(request, digest=org.ceremony_state_of(request).decisions[0].decision.digest)
+    planted = (
+        approval("mallory", own_approval, org.now, "", "")
+        if is_forged
+        else rejection("carol", request, org.now, "")
+    )
+    write_transfer_file(str(people.directory / "in.transfer"), [SignedItem(envelope=planted)])
+    people.run("carol", "submit in.transfer", exit_code=None)
+    people.run("carol", f"cancel widget@1.0 --yes --request {request.digest}")
+    assert org.ceremony_state_of(request).ending is EndReason.CANCELED
+
+
+def test_whoever_submits_a_cancellation_learns_that_it_came_too_late(people: CliOrg) -> None:
+    org = people.org
+    emergency = org.approve(org.escalate(org.submit_request(), "alice"), "bob dan")
+    people.run("bob", "fetch --log log.transfer")
+    people.run("rita", "cancel widget@1.0 --yes --from log.transfer --out rita.transfer")
+    org.force("commit", None, emergency)
+    org.force("status", {"head": org.state.witness_state.head})
+    org.cosign_checkpoint("alice bob carol")
+    assert "Too late" in people.run("bob", "submit rita.transfer", exit_code=3).text
+    assert "came too late" in people.run("bob", "wait --confirmed --timeout 0", exit_code=3).text
