@@ -13,7 +13,7 @@ from typing import Final
 from quorumseal.errors import ExitCode, exit_code_of
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import EntryType
-from quorumseal.kernel.policy import Action, Policy, ReleaseKey
+from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.statements import Rejection
 from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
@@ -242,10 +242,9 @@ def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[Cer
         label = index_keys.released(request.product, request.version)
         found = find_ceremonies(agent.history, label) if request.action.releases else []
         releases = [release for release in found if release.chain[-1].position < stop.position]
-        is_ratified = any(release.request.action is Action.RELEASE for release in releases)
         if is_veto(signed, stopped.ceremony):
             yield from releases
-        elif is_cancellation(signed.decision) and not is_ratified:
+        elif is_cancellation(signed.decision):
             is_own = signed.decision.signer == agent.settings.name
             if is_own or signed.decision.digest in list_own_stops(agent.home, agent.history):
                 yield from (own for own in releases if stops_emergency(request, own.request, agent.history))

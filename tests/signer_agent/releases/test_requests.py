@@ -12,8 +12,8 @@ from quorumseal.replay.statement_checks import read_statement
 from quorumseal.rpc.transfer_files import SignedItem, write_transfer_file
 from quorumseal.statements.notes import Extension, Report
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, GOOD, approval, names, rejection, rule, subject
-from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
+from tests.harness.documents import ARTIFACT, DAY, GOOD, approval, names, rejection, rule, signer, subject
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
 from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
@@ -400,3 +400,33 @@ def test_whoever_submits_a_cancellation_learns_that_it_came_too_late(people: Cli
     org.cosign_checkpoint("alice bob carol")
     assert "Too late" in people.run("bob", "submit rita.transfer", exit_code=3).text
     assert "came too late" in people.run("bob", "wait --confirmed --timeout 0", exit_code=3).text
+
+
+def test_a_release_of_other_files_does_not_hide_that_a_cancellation_came_too_late(people: CliOrg) -> None:
+    org = people.org
+    other = org.approve(org.submit_request("bob", artifacts=(subject(content=b"other"),)), "alice")
+    regular = org.submit_request()
+    emergency = org.approve(org.escalate(regular, "alice"), "bob dan")
+
+    def commit_both_first(envelope: Envelope) -> None:
+        org.force("statement", approval("carol", other, org.now, ROLES, "").to_json(), other)
+        for request in emergency, other:
+            org.force("commit", None, request)
+        org.force("statement", envelope.to_json(), regular)
+
+    people.link.take = commit_both_first
+    assert (
+        "Too late"
+        in people.run("rita", f"cancel widget@1.0 --yes --request {regular.digest}", exit_code=3).text
+    )
+
+
+def test_a_role_that_a_thief_claimed_does_not_become_a_veto_after_a_promotion(people: CliOrg) -> None:
+    org = people.org
+    request = org.submit_request()
+    planted = SignedItem(envelope=rejection("alice", request, org.now, ROLES))
+    write_transfer_file(str(people.directory / "in.transfer"), [planted])
+    people.run("alice", "submit in.transfer")
+    org.change(signers=(signer("alice", ROLES), *POLICY.signers[1:]))
+    org.resume(request)
+    people.run("alice", f"reject widget@1.0 --reason Bad --yes --request {request.digest}", exit_code=3)
