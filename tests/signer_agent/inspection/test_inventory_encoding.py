@@ -43,7 +43,8 @@ def _changed(old: bytes, new: bytes) -> bytes:
         ("another encoding", _changed(b"one", b"o\xffe")),
         ("an unknown obstacle", _changed(b"binary", b"binari")),
         ("a number as a name", _changed(b"\xa7package", b"\x01")),
-        ("deep nesting", _changed(b"\xa5texts", b"\xa5other" + b"\x91" * 100_000)),
+        # Python 3.14 limits recursion by the size of the stack, which has room for 100,000 levels.
+        ("deep nesting", _changed(b"\xa5texts", b"\xa5other" + b"\x91" * 2_000_000)),
     ],
 )
 def test_a_damaged_inventory_is_refused(defect: str, data: bytes) -> None:
