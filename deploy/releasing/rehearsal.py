@@ -88,7 +88,7 @@ def approve(team: ProcessOrg, files: Path, version: str) -> None:
     release, directory = f"quorumseal@{version}", shlex.quote(str(files))
     sign(team, "alice", f"request {release} {directory} --evidence {directory}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {directory}")
-    expect("the inspector reads the list of components", bool(re.search(r"\d packages listed", shown)))
+    expect("the approver is shown the SBOM", f"not interpreted │ quorumseal-{version}.cdx.json" in shown)
     record = team.run("alice", f"show {release} --json", exit_code=None).json["record"]
     expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
 
