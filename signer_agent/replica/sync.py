@@ -214,7 +214,8 @@ def _compare_log(replica: Replica, download: LogDownload, first: LogPage) -> Log
     """
     page, leaves = first, [*map(leaf_hash, first.entries)]
     while not page.checkpoint:
-        if page.is_last or not page.entries or len(leaves) > MAX_SPLIT_VIEW_LEAVES:
+        is_stuck = page.is_last or not page.entries or page.end != first.start + len(leaves)
+        if is_stuck or len(leaves) > MAX_SPLIT_VIEW_LEAVES:
             raise errors.unverifiable_response_error("sent its log without a checkpoint")
         page = download.fetch(first.origin, page.end)
         leaves += map(leaf_hash, page.entries)
@@ -236,9 +237,8 @@ def _compare_log(replica: Replica, download: LogDownload, first: LogPage) -> Log
         )
         check_split_view_proof(proof, log.origin, [log_key_of(replica.state)])
     except (ProofError, ValueError):
-        raise errors.unverifiable_response_error(
-            "sent a log that conflicts with your copy and is not validly signed"
-        ) from None
+        problem = "sent a log that conflicts with your copy and is not validly signed"
+        raise errors.unverifiable_response_error(problem) from None
     with replica.write_transaction():
         replica.discard_draft()  # Another process may have begun to extend the log that has two histories.
         replica.save_split_view_proof(log.origin, proof)

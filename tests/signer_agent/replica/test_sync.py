@@ -261,3 +261,16 @@ def test_a_command_sees_a_consistent_state_while_another_process_syncs(agent_fac
     agent_factory.link.calls.clear()
     assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == agent_factory.org.state
     assert agent_factory.link.calls == ["read", "wait"]
+
+
+def test_a_conflicting_page_that_is_repeated_forever_is_refused_at_once(agent_factory: AgentFactory) -> None:
+    dan, link = agent_factory.synced("dan"), agent_factory.link
+    page = LogPage(origin=ORIGIN, start=0, entries=(b"{}",), is_last=False)
+
+    def repeat(_: LogPage) -> LogPage:
+        assert len(link.calls) <= 2
+        return page
+
+    link.calls.clear()
+    link.change_page = repeat
+    assert code_of(dan.sync) == "log.proof"
