@@ -359,4 +359,5 @@ def test_the_json_of_a_reapproval_does_not_let_one_confirmed_revocation_speak_fo
     answer = people.run("alice", "approve --reapprove --yes --json").json
     assert [*people.org.state.open_ceremonies] == [still_open.digest]
     assert answer == {"done": True, "left_out": {}}
-    assert people.run("alice", "wait --confirmed --timeout 0", exit_code=None).exit != 0
+    refusal = people.refused("alice", "wait --confirmed --timeout 0 --json").json
+    assert refusal["reason"] == "Your request to revoke widget@2.0 has not taken effect"
