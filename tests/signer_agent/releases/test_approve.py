@@ -244,7 +244,7 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
 
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
-    assert "You have no veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
+    assert "You cannot veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
     people.refused("alice", "reject widget@1.0 --reason Flaky --yes", exit_code=0)
     assert people.refused("alice", f"{APPROVE} --yes").code == "decision.final"
     assert "--accept-warnings rejected" in people.refused("bob", f"{APPROVE} --yes").text
