@@ -8,6 +8,8 @@ import pytest
 
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.statements.notes import RequestNotes
+from signer_agent.signing.statements import now
 from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, need, subject
 from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
 from tests.harness.emergency_org import team as team
@@ -454,3 +456,17 @@ def test_a_colleagues_cancellation_is_not_shown_or_audited_as_a_rejection(team: 
         text = team.run("alice", line, exit_code=None).text
         assert re.search("bob (had )?canceled", text)
         assert not re.search("bob (had )?rejected", text)
+
+
+def test_a_misspelled_role_stops_the_approval_of_both_requests(team: EmergencyOrg) -> None:
+    team.escalate(team.push())
+    refusal = team.refused("bob", f"{APPROVE} --role securty", exit_code=2)
+    assert "You cannot approve this request for the securty role." in refusal.text
+
+
+def test_only_the_emergency_is_signed_after_the_deadline_of_the_regular_request(team: EmergencyOrg) -> None:
+    team.org.now = now() - 5 * MINUTE  # The coordinator has not noticed the deadline yet.
+    team.escalate(team.org.submit_request("rita", notes=RequestNotes(deadline=now() - MINUTE).to_json()))
+    shown = team.run("bob", APPROVE, "yes").text
+    assert "You will sign only the emergency. The deadline for widget@1.0 has passed." in shown
+    assert team.summary() == ["release open", "break-glass bob open"]

@@ -271,3 +271,10 @@ def test_a_recovery_may_list_an_unseen_block_and_the_signer_is_told_whose_it_is(
     assert warning not in " ".join(
         notice_texts(review_change(proposal, context_of(org), at=org.now).warnings)
     )
+
+
+def test_a_new_log_key_is_refused_as_a_recovery_that_would_lose_releases() -> None:
+    org = org_with_old_releases()
+    honest = draft_retirement(org, "widget@3")
+    hostile = with_policy(honest, log=replace(honest.policy.log, key=key("log/2")))
+    assert "would not inherit" in error_of(lambda: check_retirement(hostile, context_of(org), at=org.now))

@@ -321,3 +321,8 @@ def test_the_review_warns_that_a_departure_ends_the_requests_of_the_person_who_l
     org.submit_request("rita")
     warnings = notice_texts(reviewed(org, draft_edit(org, remove={"rita"})).warnings)
     assert any("ends the request for widget@1.0, which cannot be resumed" in text for text in warnings)
+
+
+def test_a_reset_for_a_misspelled_name_says_that_there_is_no_such_signer() -> None:
+    state = org_from_file().state
+    assert "no signer named bpb" in error_of(lambda: check_can_reset(state.root, state.policy, "bpb"))

@@ -81,3 +81,10 @@ def test_a_malformed_list_cannot_end_a_block() -> None:
     org.block("dan", "alice bob")
     entry = entry_of(org, propose_log(org, blocks="all", unblocks=sorted(org.state.blocked)))
     assert answer(append_entry, org.state, entry, org.store, at=org.now) == "log.blocks"
+
+
+def test_only_a_new_log_can_list_discarded_versions() -> None:
+    org = InMemoryOrg()
+    same_log = propose_log(org, org.state.policy.log.origin, discarded=["widget@1.0"])
+    assert answer(org.adopt, same_log) == "proposal.stale seal"
+    org.adopt(propose_log(org, discarded=["widget@1.0"]))

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal.kernel.entries import Entry, EntryType, heads_of, read_entry
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of, read_entry
 from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.proofs.strict_json.values import read_instant
 from quorumseal.replay import index_keys
@@ -34,7 +34,7 @@ from quorumseal.statements.notes import Extension, KeyBlock, Report, Unreadable
 from quorumseal.statements.policy_settings import agent_keys_of
 from tests.harness.conformance import LOGS
 from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
-from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log
+from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, first_proposal, witnessed_log
 from tests.harness.keys import key
 from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
@@ -222,3 +222,11 @@ def test_updating_a_ceremony_state_from_any_position_equals_loading_it_in_full()
     for position in range(whole.chain[0].position + 1, org.state.size + 1):
         earlier = load_ceremony(org.store, asked.digest, before=position)
         assert update_ceremony(org.store, earlier, position) == whole
+
+
+def test_an_organizations_first_log_cannot_inherit_outcomes() -> None:
+    inherited = (Outcome(commit=FOREIGN),)
+    proposal = first_proposal(seen=heads_of(inherited)[-1])
+    body = PolicyEntryBody(signed=build_signed_policy(proposal, None), inherited=inherited)
+    entry = Entry(type=EntryType.POLICY, at=START, policy=proposal.policy.digest, body=body.to_json())
+    assert answer(start_log, entry, MemoryStore(), pinned=None, at=START) == "log.missing"

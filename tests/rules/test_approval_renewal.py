@@ -9,6 +9,7 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
+from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.replay.ceremony_state import ceremonies_of
@@ -285,10 +286,13 @@ def test_a_jobs_request_is_listed_under_the_person_who_started_the_job() -> None
     assert backlog_of(org) == [[], ["rita"], []]
 
 
-def test_an_approval_is_not_renewed_by_another_signer_who_now_has_the_same_key() -> None:
+@pytest.mark.parametrize("returning", [(), (signer("dan/2", "security"),)], ids=["dan leaves", "dan stays"])
+def test_an_approval_is_not_renewed_by_another_signer_who_now_has_the_same_key(
+    returning: tuple[Signer, ...],
+) -> None:
     org = InMemoryOrg()
     renamed = replace(POLICY.signers[3], name="erin")
-    signers = (*POLICY.signers[:3], renamed, *POLICY.signers[4:])
+    signers = (*POLICY.signers[:3], *returning, renamed, *POLICY.signers[4:])
     request, original = interrupt(org, approver="dan", signers=signers)
     resumed, notes = org.resume(request), {"renews": original}
     assert approves(org, resumed, "dan", "security", notes=notes, signer="erin") == "decision.renewal"

@@ -149,9 +149,12 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
 
 
 @pytest.mark.parametrize("error", [QuorumsealError("key.blocked"), grpc.aio.InternalError()])
-def test_a_failed_call_does_not_end_as_a_success_if_its_error_cannot_be_sent(error: Exception) -> None:
+def test_a_failed_call_does_not_end_as_a_success_if_its_error_cannot_be_sent(
+    error: Exception, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """If the handler returned normally, gRPC would send the status OK."""
-    context = Mock(abort=AsyncMock(side_effect=TimeoutError))
-    serve = CallDispatcher(Mock(), Limits())._serve("SubmitStatement", context, AsyncMock(side_effect=error))
+    context, respond = Mock(abort=AsyncMock(side_effect=TimeoutError)), AsyncMock(side_effect=error)
+    monkeypatch.setattr(CallDispatcher, "_admit", AsyncMock(return_value=Mock()))
     with pytest.raises(asyncio.CancelledError):
-        asyncio.run(serve)
+        asyncio.run(CallDispatcher(Mock(), Limits())._serve("SubmitStatement", context, respond))
+    respond.assert_awaited_once()

@@ -304,3 +304,10 @@ def test_each_administrator_has_their_own_limit_on_open_invitations(
     invite_as(grpc_org, "bob", "heidi/1")
     assert grpc_org.link("dan").get_pending().invited == ("erin", "frank", "heidi")
     assert len(grpc_org.api._membership.directory.snapshot.credentials) == 3
+
+
+def test_an_administrator_cannot_take_over_a_colleagues_invitation_by_reusing_its_code(
+    grpc_org: GrpcOrg,
+) -> None:
+    invite_as(grpc_org, "alice", "erin/invitation")
+    assert error_of(invite_as, grpc_org, "bob", "erin/invitation").code == "key.taken"

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from coordinator.log.head import LogHead
+from coordinator.log.rollback_detector import DISCARDED_KIND
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.membership import (
     MAX_PROPOSALS_PER_CALLER,
@@ -260,3 +261,17 @@ def test_a_new_log_that_inherits_a_full_status_file_passes_through_the_api_and_t
     grpc_org.link("bob").put_proposal(sign_proposal(pending, secret("bob"), grpc_org.state))
     first = grpc_org.link("carol").read_log("acme/2", 0, wait_seconds=0).entries[0]
     assert read_body(read_entry(first), PolicyEntryBody).inherited == inherited
+
+
+@pytest.mark.parametrize(("setting", "mark"), [("discarded", "widget@1.0"), ("blocks", key("dan").id)])
+def test_a_new_log_must_list_the_versions_and_blocks_that_a_restore_discarded(
+    grpc_org: GrpcOrg, setting: str, mark: str
+) -> None:
+    policy, log, alice = grpc_org.state.policy, witnessed_log(origin="acme/2"), grpc_org.link("alice")
+    with grpc_org.storage.writing() as transaction:
+        transaction.kv_put(DISCARDED_KIND, mark, policy.log.origin.encode())
+    assert error_of(alice.put_proposal, grpc_org.propose("alice", log=log)).code == "proposal.incomplete"
+
+    complete = grpc_org.propose("alice", log=log, notes={**(policy.notes or {}), setting: [mark]})
+    alice.put_proposal(complete)
+    assert kept(alice) == [complete.policy.digest]

@@ -271,3 +271,31 @@ def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) 
     people.run("dan", "reject widget@1.0 --reason No --yes --from log.transfer --out late.transfer")
     people.run("carol", f"{APPROVE} --yes")
     assert "could not be submitted" in people.run("rita", "submit late.transfer", exit_code=3).text
+
+
+def test_someone_who_expects_a_release_of_their_files_does_not_approve_a_revocation(people: CliOrg) -> None:
+    people.org.release()
+    revocation = people.org.submit_request(action="revoke")
+    refusal = people.refused(
+        "alice", f"approve widget@1.0 {ARTIFACT} --request {revocation.digest}", exit_code=2
+    )
+    assert "This is a request to revoke widget 1.0, not to release it." in refusal.text
+
+
+def test_rejecting_an_approved_request_is_too_late_and_suggests_a_hold(people: CliOrg) -> None:
+    request = people.org.release()
+    refusal = people.refused("carol", f"reject widget@1.0 --reason Bad. --yes --request {request.digest}")
+    assert refusal.code == "request.already_approved"
+    assert refusal.err.endswith("quorumseal hold widget@1.0 --reason TEXT\n")
+
+
+@pytest.mark.parametrize(
+    ("who", "line"), [("carol", "reject widget@1.0 --reason Bad."), ("alice", "cancel widget@1.0")]
+)
+def test_rejecting_or_canceling_an_ended_request_says_how_it_ended(
+    people: CliOrg, who: str, line: str
+) -> None:
+    request = people.org.submit_request()
+    people.org.cancel(request, "rita")
+    refusal = people.refused(who, f"{line} --yes --request {request.digest}")
+    assert "was canceled by rita. Nothing was signed." in refusal.text
