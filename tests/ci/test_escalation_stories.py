@@ -461,7 +461,8 @@ def test_a_colleagues_cancellation_is_not_shown_or_audited_as_a_rejection(team: 
 def test_a_misspelled_role_stops_the_approval_of_both_requests(team: EmergencyOrg) -> None:
     team.escalate(team.push())
     refusal = team.refused("bob", f"{APPROVE} --role securty", exit_code=2)
-    assert "You cannot approve this request for the securty role." in refusal.text
+    assert refusal.code == "usage.arguments"
+    assert "You cannot approve this request for the securty role." in refusal.err
 
 
 def test_only_the_emergency_is_signed_after_the_deadline_of_the_regular_request(team: EmergencyOrg) -> None:
