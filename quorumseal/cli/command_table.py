@@ -5,6 +5,7 @@ The table names modules with strings, so that running one command does not impor
 """
 
 from argparse import ArgumentParser
+from collections.abc import Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
@@ -161,6 +162,15 @@ HELP_SECTIONS: Final = {
     "Administer": ("team", "policy", "key", "agent", "coordinator", "doctor"),
 }
 """The commands and groups under each heading of ``--help``. All others appear last, under "Integrate"."""
+
+
+def find_command(arguments: Sequence[str]) -> str | None:
+    """Return the name of the command with which a command line starts."""
+    for name in COMMANDS:
+        words = name.split()
+        if list(arguments[: len(words)]) == words:
+            return name
+    return None
 
 
 def load_command(name: str) -> CommandModule[Any]:

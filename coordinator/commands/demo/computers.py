@@ -4,21 +4,19 @@
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import textwrap
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final, NoReturn, TextIO
 
+from coordinator.commands.demo.processes import POLL_SECONDS, STOP_SIGNALS, Launch, Process, start_process
 from quorumseal.errors import UserFacingError
 
-_MAX_SECONDS_TO_END: Final = 10
-_POLL_SECONDS: Final = 0.05
 _INDENT: Final = "    "
-_STOP_SIGNALS: Final = signal.SIGHUP, signal.SIGINT, signal.SIGTERM
 
 
 class Computers:
@@ -31,17 +29,21 @@ class Computers:
         """Run a command without showing its output, and return that output."""
         return self.run_together({name: arguments})[name]
 
+    def attempt(self, name: str, *arguments: str) -> int:
+        """Run a command that may fail without showing its output, and return its exit code."""
+        return self._start(name, arguments, log=name).wait()
+
     def run_together(self, commands: Mapping[str, Sequence[str]]) -> dict[str, str]:
         """Run one command on each of several computers at once, and return their outputs."""
         waiting = {name: self._start(name, arguments, log=name) for name, arguments in commands.items()}
         while waiting:  # The processes may wait for each other, so poll all of them to notice a failure.
+            time.sleep(POLL_SECONDS)
             for name, process in list(waiting.items()):
-                try:
-                    if process.wait(_POLL_SECONDS):
-                        self.fail(name)
-                except subprocess.TimeoutExpired:
-                    continue
-                del waiting[name]
+                exit_code = process.poll()
+                if exit_code == 0:
+                    del waiting[name]
+                elif exit_code is not None:
+                    self.fail(name)
         return {name: self.read_log(f"{name}.out") for name in commands}
 
     def show_result(
@@ -58,7 +60,7 @@ class Computers:
         ours, theirs = os.openpty() if self.stream.isatty() else os.pipe()
         with open(ours, "rb", buffering=0) as output:  # noqa: PTH123 - this is a file descriptor
             with open(theirs, "wb"):  # noqa: PTH123
-                process = self._start(name, arguments, log=name, cwd=cwd, stdout=theirs, stderr=theirs)
+                process = self._start(name, arguments, log=name, cwd=cwd, output=theirs)
             printed = b""
             with suppress(OSError):  # A pseudo-terminal reports its end as an error.
                 while chunk := output.read(1 << 16):
@@ -77,12 +79,12 @@ class Computers:
 
     def run_at_terminal(self, name: str, arguments: Sequence[str]) -> None:
         """Run a command whose prompt the user answers."""
-        terminal = sys.stderr.fileno()
-        if self._start(name, arguments, log=name, stdin=None, stdout=terminal, stderr=terminal).wait():
+        process = self._start(name, arguments, log=name, stdin=sys.stdin.fileno(), output=sys.stderr.fileno())
+        if process.wait() != 0:
             reason = f"The demo was canceled because {name} did not sign"
             raise UserFacingError("prompt.declined", reason, "To start over, run the command again.")
 
-    def serve(self, name: str, *arguments: str) -> subprocess.Popen[bytes]:
+    def serve(self, name: str, *arguments: str) -> Process:
         """Start a command that runs until the demo ends. Its logs are named ``NAME-service``."""
         return self._start(name, arguments, log=f"{name}-service")
 
@@ -103,64 +105,43 @@ class Computers:
         *,
         log: str,
         cwd: Path | None = None,
-        stdin: int | None = subprocess.DEVNULL,
-        stdout: int | None = None,
-        stderr: int | None = None,
-    ) -> subprocess.Popen[bytes]:
+        stdin: int | None = None,
+        output: int | None = None,
+    ) -> Process:
+        """Start a command. By default, it has no input, and writes to the files LOG.out and LOG.err."""
         home = str(self.directory / name)
-        variables = {"QUORUMSEAL_HOME": home, "QUORUMSEAL_DATA_DIR": home, "PAGER": "cat"}
-        variables["QUORUMSEAL_NO_WAIT_FOR_PEOPLE"] = "1"  # Some people's agents do not keep running.
-        variables["COLUMNS"] = str(shutil.get_terminal_size().columns - len(_INDENT))
-        out, err = (self.directory / f"{log}.{stream}" for stream in ("out", "err"))
-        with out.open("wb") as output, err.open("wb") as errors, _interrupts_deferred():
-            process = subprocess.Popen(  # noqa: S603 - this runs Quorumseal itself
-                [sys.executable, "-P", "-m", "quorumseal", *arguments],
-                cwd=cwd or self.directory,
-                env={**os.environ, **variables},
-                stdin=stdin,
-                stdout=stdout or output,
-                stderr=stderr or errors,
+        variables = {
+            "QUORUMSEAL_HOME": home,
+            "QUORUMSEAL_DATA_DIR": home,
+            "QUORUMSEAL_NO_WAIT_FOR_PEOPLE": "1",  # Some people's agents do not keep running.
+            "PAGER": "cat",
+            "COLUMNS": str(shutil.get_terminal_size().columns - len(_INDENT)),
+        }
+        with (
+            Path(os.devnull).open("rb") as no_input,
+            (self.directory / f"{log}.out").open("wb") as output_log,
+            (self.directory / f"{log}.err").open("wb") as error_log,
+        ):
+            if stdin is None:
+                stdin = no_input.fileno()
+            streams = (stdin, output or output_log.fileno(), output or error_log.fileno())
+            launch = Launch(
+                arguments=arguments, directory=cwd or self.directory, variables=variables, streams=streams
             )
-            self._processes.callback(_end, process)
-        return process
+            return start_process(launch, self._processes)
 
 
 @contextmanager
 def open_computers(parent: Path, stream: TextIO) -> Iterator[Computers]:
     """Yield the computers, and afterward stop their processes and delete their keys."""
-    for stop_signal in _STOP_SIGNALS:
+    for stop_signal in STOP_SIGNALS:
         signal.signal(stop_signal, _interrupt)
     with tempfile.TemporaryDirectory(dir=parent) as directory, ExitStack() as processes:
         yield Computers(Path(directory), processes, stream)
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
-    with process:
-        process.terminate()
-        try:
-            process.wait(_MAX_SECONDS_TO_END)
-        except subprocess.TimeoutExpired:
-            process.kill()
-
-
 def _interrupt(*_: object) -> NoReturn:
     """Treat every stop signal like Ctrl+C, and ignore later ones, which would interrupt the cleanup."""
-    for stop_signal in _STOP_SIGNALS:
+    for stop_signal in STOP_SIGNALS:
         signal.signal(stop_signal, signal.SIG_IGN)
     raise KeyboardInterrupt
-
-
-@contextmanager
-def _interrupts_deferred() -> Iterator[None]:
-    """Defer signals during the block. An interrupt while a subprocess starts could leave it orphaned."""
-    received: list[int] = []
-    handlers = {
-        kind: signal.signal(kind, lambda number, _: received.append(number)) for kind in _STOP_SIGNALS
-    }
-    try:
-        yield
-    finally:
-        for interrupt, handler in handlers.items():
-            signal.signal(interrupt, handler)
-        if received:
-            signal.raise_signal(received[0])

@@ -59,6 +59,7 @@ veto = ["everyone"]
 _HOLDERS: Final = "alice", "dan", "erin"
 _OPERATOR: Final = "operator"
 _USER: Final = "user"
+_DEADLINES_SECONDS: Final = 8, 30, 120
 _MAX_WAIT_SECONDS: Final = 120
 _POLL_SECONDS: Final = 0.1
 
@@ -165,15 +166,27 @@ class Story:
         computers = self._computers
         self._begin_part("Two timers start", pause=True)
         self._say("alice requests another release with a short deadline. Nobody will approve it.")
-        request = "request", late, self._write_sample(late), "--deadline", "8s"
-        self._show_command(*request)
-        computers.run("alice", *request, "--no-approve", "--yes")
+        self._request_with_short_deadline(late)
         self._say("alice and dan approve an emergency release, which starts its veto window.")
         emergency = "break-glass", hotfix, self._write_sample(hotfix), "--reason", "Logins fail."
         self._show_command(*emergency[:3], "…")
         requests = json.loads(computers.run("alice", *emergency, "--yes", "--json"))["record"]["requests"]
         digest = next(request["digest"] for request in requests if request["action"] == "break-glass")
         computers.run("dan", "approve", hotfix, "--request", digest, "--yes")
+
+    def _request_with_short_deadline(self, release: str) -> None:
+        """Request a release. On a busy computer, the deadline can pass before the command has finished."""
+        file = self._write_sample(release)
+        for seconds in _DEADLINES_SECONDS:
+            request = "request", release, file, "--deadline", f"{seconds}s"
+            self._show_command(*request)
+            deadline = time.monotonic() + seconds
+            if self._computers.attempt("alice", *request, "--no-approve", "--yes") == ExitCode.DONE:
+                return
+            if time.monotonic() < deadline:
+                break  # The command failed for another reason.
+            self._say("That deadline was too short for this computer.")
+        self._computers.fail("alice")
 
     def _reject_tampered(self, product: str) -> None:
         release = f"{product}@1.2.0"

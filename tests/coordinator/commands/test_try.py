@@ -5,23 +5,47 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
-from contextlib import ExitStack
+import sys
 from pathlib import Path
 from urllib.request import urlopen
 from zipfile import ZipFile
 
 import pytest
 
-from coordinator.commands.demo import computers
-from coordinator.commands.demo.computers import Computers
 from coordinator.commands.demo.samples import name_release
 from coordinator.commands.demo.story import prepare_standard_tool
-from coordinator.server.settings import DataDirectory, port_of, read_settings
 from tests.harness.operator_cli import run_operator_command
-from tests.harness.process_org import ProcessOrg
+from tests.harness.process_org import CommandResult, ProcessOrg
 from tests.harness.waiting import eventually
+
+AS_ON_MACOS = """
+from coordinator.commands.demo import processes
+processes._REUSES_INTERPRETER = False
+"""
+TAKE_THE_PORT = """
+import socket
+from coordinator.commands.demo.computers import Computers
+from coordinator.server.settings import DataDirectory, port_of, read_settings
+
+def take_the_port_and_serve(self, name, *arguments, serve=Computers.serve):
+    port = port_of(read_settings(DataDirectory(path=self.directory / name)).listen)
+    self.squatter = socket.create_server(("127.0.0.1", port))
+    return serve(self, name, *arguments)
+
+Computers.serve = take_the_port_and_serve
+"""
+MISS_THE_DEADLINE = """
+import sys, time
+from signer_agent.requests import submission
+
+def delayed(*arguments, step=submission.{step}):
+    if "8s" in sys.argv:
+        time.sleep(9)
+    return step(*arguments)
+
+submission.{step} = delayed
+"""
 
 
 @pytest.fixture
@@ -100,25 +124,42 @@ def test_an_interrupted_demo_says_so_and_leaves_no_files_or_processes(
     assert [*temporary.iterdir()] == []
 
 
+def run_patched_demo(patch: str, temporary: Path) -> CommandResult:
+    """Run the demo after some Python code. It forks, so it cannot run in the test's own process."""
+    program = f"{patch}\nfrom quorumseal.__main__ import main\nmain()"
+    ended = subprocess.run(
+        [sys.executable, "-c", program, "try", "--yes"],
+        env={**os.environ, "TMPDIR": str(temporary)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    return CommandResult(ended.returncode, ended.stdout, ended.stderr)
+
+
 @pytest.mark.slow
-def test_a_taken_port_ends_the_demo_with_its_cause_and_leaves_no_files(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("system", [pytest.param("", id="Linux"), pytest.param(AS_ON_MACOS, id="macOS")])
+def test_a_taken_port_ends_the_demo_with_its_cause_and_leaves_no_files(system: str, tmp_path: Path) -> None:
+    result = run_patched_demo(system + TAKE_THE_PORT, tmp_path)
+
+    assert result.exit == 3
+    assert "another program already uses that port" in result.text
+    assert "The demo ended early" in result.text
+    assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.slow
+@pytest.mark.deep("installs")
+@pytest.mark.parametrize("step", ["send_request", "finish_request"])
+def test_the_demo_completes_if_its_short_deadline_passes_during_the_request(
+    step: str, tmp_path: Path
 ) -> None:
-    serve = Computers.serve
+    result = run_patched_demo(MISS_THE_DEADLINE.format(step=step), tmp_path)
 
-    def take_the_port_and_serve(self: Computers, name: str, *arguments: str) -> subprocess.Popen[bytes]:
-        port = port_of(read_settings(DataDirectory(path=self.directory / name)).listen)
-        sockets.enter_context(socket.create_server(("127.0.0.1", port)))
-        return serve(self, name, *arguments)
-
-    monkeypatch.setattr(Computers, "serve", take_the_port_and_serve)
-    monkeypatch.setattr(computers, "_STOP_SIGNALS", ())  # The test's own process keeps its handlers.
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    with ExitStack() as sockets:
-        text = run_operator_command("try --yes", exit_code=3).text
-    assert "another program already uses that port" in text
-    assert "The demo ended early" in text
-    assert [*tmp_path.iterdir()] == []
+    assert result.exit == 0, result.text
+    assert "widget 1.1.0 expired" in result.text
+    if step == "send_request":
+        assert "That deadline was too short" in result.text
 
 
 def test_a_missing_file_is_refused() -> None:
