@@ -56,6 +56,7 @@ nav:
   - Home: README.md
   - Install:
       - docs/install/index.md
+      - docs/install/minimal.md
       - docs/install/go-verifier.md
       - docs/install/windows.md
       - docs/install/upgrade.md

@@ -15,8 +15,14 @@ import sys
 from typing import TYPE_CHECKING
 
 if sys.version_info < (3, 11):  # noqa: UP036 - pip checks the version, but a checkout can run without pip
-    sys.stderr.write("Quorumseal needs Python 3.11 or newer. To install it, run this in its checkout:\n")
-    sys.stderr.write("  pipx install --python python3.11 .\n")
+    import shlex
+
+    python = shlex.quote(sys.executable)
+    source = shlex.quote(__path__[0].rpartition("quorumseal")[0])
+    sys.stderr.write(
+        "Quorumseal needs Python 3.11 or later, and this command installs both:\n"
+        f"  {python} -m pip install uv && {python} -m uv tool install --python '>=3.11' {source}\n"
+    )
     sys.exit(2)
 
 from quorumseal.errors import QuorumsealError

@@ -176,16 +176,6 @@ class UserFacingError(QuorumsealError):
         return {**self.identifiers(), "exit": int(exit_code_of(self.code)), **message}
 
 
-def missing_extra_error(reason: str, extras: str) -> UserFacingError:
-    """Return the error for optional dependencies that are missing, such as the extras ``agent,kms``.
-
-    The command installs from a clone. Quorumseal is not on PyPI, so a package of that name could be an
-    attacker's (dependency confusion), and no message may tell users to install it by name.
-    """
-    next_step = "In your clone of the Quorumseal repository, run:"
-    return UserFacingError("usage.install", reason, next_step, command=f"pipx install --force '.[{extras}]'")
-
-
 def quoted(text: str, *, limit: int = MAX_QUOTED_CHARS) -> str:
     """Escape untrusted text, truncate it to ``limit`` characters, and put it in quotes for an error message.
 

@@ -17,6 +17,7 @@ from urllib.parse import unquote
 import pytest
 
 import quorumseal
+from docs.tools.project_files import list_project_files
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGES = ("quorumseal", "coordinator", "signer_agent", "auditor")
@@ -28,9 +29,7 @@ TEST_PATH = re.compile(r"(?<=[` ])tests/[\w./-]*\w")
 @cache
 def files() -> tuple[Path, ...]:
     """Return the project's files, also those that are not committed yet."""
-    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    names = subprocess.run(listing, cwd=ROOT, check=True, capture_output=True, text=True).stdout
-    return tuple(ROOT / name for name in names.split("\0") if (ROOT / name).is_file())
+    return tuple(ROOT / name for name in list_project_files(ROOT))
 
 
 def files_ending(*suffixes: str) -> list[Path]:
@@ -53,10 +52,8 @@ def is_installed_or_ours(place: str) -> bool:
 
 @pytest.mark.slow
 def test_no_file_contains_merge_conflict_markers() -> None:
-    found = subprocess.run(
-        ["git", "grep", "-lE", "^(<{7}|>{7}) "], cwd=ROOT, capture_output=True, check=False
-    )
-    assert (found.returncode, found.stdout) == (1, b"")
+    marker = re.compile(rb"(?m)^(<{7}|>{7}) ")
+    assert [path for path in files() if marker.search(path.read_bytes())] == []
 
 
 @pytest.mark.slow
@@ -83,12 +80,12 @@ def test_every_source_file_names_its_license_at_its_top() -> None:
     assert [path for path, top in tops.items() if not re.match(f"(#|//) {LICENSE}\n", top)] == []
 
 
-@pytest.mark.parametrize("name", ["coordinator.txt", "development.txt", "programs.txt"])
+@pytest.mark.parametrize("name", sorted(path.name for path in ROOT.glob("requirements/*.txt")))
 def test_requirements_are_pinned_with_hashes_and_name_no_registry(name: str) -> None:
     text = (ROOT / "requirements" / name).read_text()
     assert not re.search(r"https?:|--index|--extra-index|--find-links|--trusted-host", text)
     pins = [block for block in re.split(r"\n(?=\S)", text) if not block.startswith("#")]
-    assert len(pins) >= 2
+    assert pins
     for pin in pins:
         assert re.match(r"[a-z0-9-]+==[0-9]", pin)
         assert re.search(r"--hash=sha256:[0-9a-f]{64}", pin)

@@ -16,8 +16,8 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 
-from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
+from quorumseal.system.libraries import missing_library_error
 
 REQUEST_TIMEOUT = timedelta(seconds=20)
 UNREACHABLE: Final = "it is unreachable, slow, or faulty"
@@ -47,12 +47,7 @@ class Bucket:
         try:
             from obstore.store import S3Store
         except ImportError:
-            raise UserFacingError(
-                "usage.settings",
-                "The [s3] settings need the extra s3, which is not installed",
-                "Install it:",
-                command="pipx install --force '.[agent,coordinator,postgresql,s3]'",
-            ) from None
+            raise missing_library_error("Object storage", "obstore") from None
         self.url = f"s3://{settings.location}"
         bucket, _, prefix = settings.location.partition("/")
         given: Any = {name: value for name in ("endpoint", "region") if (value := getattr(settings, name))}

@@ -25,8 +25,8 @@ from sqlalchemy.engine import URL
 
 from coordinator.storage.errors import StorageFailedError
 from coordinator.storage.tables import papers
-from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
+from quorumseal.system.libraries import missing_library_error
 
 MAX_SILENCE_SECONDS: Final = 5
 """How long a write transaction can be idle before PostgreSQL terminates it."""
@@ -77,13 +77,7 @@ class PostgresConnections:
         try:
             engine = create_engine(self._url, connect_args=options | unprepared, hide_parameters=True, **pool)
         except ImportError:
-            raise UserFacingError(
-                "usage.install",
-                "the PostgreSQL driver is not installed",
-                "To install it, run this command in your Quorumseal source directory:",
-                cause="driver",
-                command="pipx install --force '.[agent,coordinator,postgresql]'",
-            ) from None
+            raise missing_library_error("A PostgreSQL database", "psycopg[binary]") from None
 
         @event.listens_for(engine, "connect")
         def on_connect(connection: Any, _: object) -> None:

@@ -159,7 +159,7 @@ def newer_database() -> UserFacingError:
         "coordinator.database_format",
         "this database was created or upgraded by a newer version of Quorumseal",
         "To install the newer version on this server too, run this command in its source directory:",
-        command="pipx install --force '.[agent,coordinator,postgresql]'",
+        command="pipx install --force '.[postgresql]'",
     )
 
 

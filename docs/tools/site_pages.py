@@ -7,7 +7,6 @@ and install the search in ``site_theme/search.js``, which ``site_search.toml`` t
 
 import posixpath
 import re
-import subprocess
 import tomllib
 from collections.abc import Iterator
 from importlib.resources import files as package_files
@@ -19,6 +18,8 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.exceptions import PluginError
 from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
+
+from docs.tools.project_files import list_project_files
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 _DASHBOARD: Final = ROOT / "quorumseal/pages/static"
@@ -37,9 +38,7 @@ _OVERVIEWS: Final = {
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
     """Keep the theme's files, and replace those in ``docs_dir`` with pages from the whole repository."""
-    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    listed = subprocess.check_output(listing, cwd=ROOT, text=True).split("\0")
-    names = sorted(name for name in listed if (ROOT / name).is_file())
+    names = list_project_files(ROOT)
     shown: dict[str, str] = {}
     pages = {name: _indent_lists(_rewrite_links(name, shown)) for name in names if name.endswith(".md")}
     for name in [*pages, *_SEARCH["keywords"]]:

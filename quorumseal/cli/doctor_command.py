@@ -11,10 +11,11 @@ from typing import Final
 from quorumseal.cli.command_table import load_doctor_checks
 from quorumseal.cli.doctor_results import DiagnosticResult, result_from_error
 from quorumseal.cli.options import HomeOption, add_home_option
-from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, missing_extra_error
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, plain
 from quorumseal.platforms.support import check_unix
 from quorumseal.record.severity import Severity
+from quorumseal.system.libraries import AIR_GAPPED_LIBRARIES, ALL_LIBRARIES, check_installed
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
@@ -87,12 +88,13 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     try:
         if program is _COORDINATOR:
             check_unix("The coordinator")
+            check_installed(ALL_LIBRARIES, "The coordinator")
+        else:
+            check_installed(AIR_GAPPED_LIBRARIES, "The agent")
         checks = load_doctor_checks(program.name)
         found.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
     except QuorumsealError as failure:
         found.append(result_from_error(failure))
-    except ModuleNotFoundError as error:
-        found.append(result_from_error(missing_extra_error(f"{error.name} is not installed", program.name)))
     return list(dict.fromkeys(found))  # Several checks can fail for one reason, such as a missing key file.
 
 

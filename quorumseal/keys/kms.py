@@ -15,10 +15,11 @@ from contextlib import suppress
 from subprocess import DEVNULL, PIPE, Popen
 from typing import Final
 
-from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingError, missing_extra_error
+from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingError
 from quorumseal.platforms.support import check_unix
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.system.files import read_bytes
+from quorumseal.system.libraries import missing_library_error
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 MAX_ANSWER_SECONDS: Final = 20.0
@@ -106,11 +107,8 @@ class KmsKey:
     def _explain(self, error: str) -> UserFacingError:
         key, service = shell_quote(self._uri), self._uri.partition(":")[0]
         if error in ("ModuleNotFoundError", "UnsupportedLibraryError"):
-            reason = f"The client library for {key} is not installed"
-            if service == "hv":
-                return missing_extra_error(reason, "agent,kms")
-            command = f"pipx inject quorumseal 'securesystemslib[{service}]'"
-            return UserFacingError("usage.install", reason, "To install it, run:", command=command)
+            extra = "vault" if service == "hv" else service
+            return missing_library_error(f"The key {key}", f"securesystemslib[{extra}]")
         matches = (message for pattern, *message in _FAILURES if re.search(pattern, error))
         problem, next_step = next(matches, (f"did not sign: {visible(error)}", _DIAGNOSE))
         return UserFacingError("key.kms", f"The key management service for {key} {problem}", next_step)

@@ -77,7 +77,10 @@ def test_an_agent_that_is_too_old_for_the_coordinator_is_told_to_upgrade(
 def test_an_unsupported_python_version_exits_with_installation_advice() -> None:
     program = "import sys; sys.version_info = (3, 10); import quorumseal"
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
-    assert (ended.returncode, ended.stderr.splitlines()[-1]) == (2, "  pipx install --python python3.11 .")
+    sentence, command = ended.stderr.splitlines()
+    assert ended.returncode == 2
+    assert "needs Python 3.11 or later" in sentence
+    assert "uv tool install --python '>=3.11' " in command
 
 
 @pytest.mark.parametrize("file", ["coordinator.py", "coordinator/__init__.py"])

@@ -18,6 +18,7 @@ PARTS: Final = (
     "compose",
     "firefox",
     "guides",
+    "installs",
     "kubernetes",
     "model",
     "npm",

@@ -166,7 +166,7 @@ def test_the_text_of_a_bad_kms_response_is_never_shown(
 
 @pytest.mark.slow
 def test_a_missing_kms_library_is_reported_with_its_install_command() -> None:
-    assert "pipx inject quorumseal 'securesystemslib[azurekms]'" in error_of(
+    assert "pip install 'securesystemslib[azurekms]'" in error_of(
         source_of("azurekms://acme.example/keys/ci/1")
     )
 

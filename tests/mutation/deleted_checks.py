@@ -18,7 +18,6 @@ A change elsewhere can also affect a result, so use --fresh for a figure that yo
 import argparse
 import hashlib
 import json
-import subprocess
 import sys
 import tomllib
 from collections.abc import Mapping, Sequence
@@ -27,6 +26,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
+from docs.tools.project_files import list_project_files
 from tests.mutation.checks import Check, instrument
 from tests.mutation.worker import Outcome, Result, Worker, start_worker
 
@@ -179,9 +179,7 @@ def _file_of(test: str) -> str:
 
 def make_instrumented_copy(project: Path, copy: Path, packages: tuple[str, ...]) -> list[Check]:
     """Bring the copy up to date, and return its checks. Unchanged files keep their compiled bytecode."""
-    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    names = subprocess.run(listing, cwd=project, check=True, capture_output=True, text=True).stdout
-    paths = sorted({path for path in names.split("\0") if (project / path).is_file()})
+    paths = list_project_files(project)
     checks: list[Check] = []
     for path in paths:
         content, target = (project / path).read_bytes(), copy / path

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A tool that overlooks checks, or that takes an accident for a catch, would report a misleading score."""
 
-import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -149,7 +148,7 @@ def test_only_a_repeatable_failure_of_a_passing_test_catches_a_check(tmp_path: P
     (project / "sample/rules.py").write_text(SAMPLE_MODULE)
     (project / "test_rules.py").write_text(SAMPLE_TESTS)
     (project / "pytest.ini").touch()
-    subprocess.run(["git", "init", "--quiet"], cwd=project, check=True)
+    (project / ".gitignore").touch()
 
     def find_survivors() -> list[str]:
         checks = make_instrumented_copy(project, copy, ("sample/",))

@@ -32,7 +32,7 @@ jobs:
           name: dist
           path: dist
       - run: >-
-          pipx run --spec "quorumseal[agent] @ $SOURCE" quorumseal request
+          pipx run --spec "quorumseal @ $SOURCE" quorumseal request
           "__PRODUCT__@${GITHUB_REF_NAME#v}" dist --as-job "$COORDINATOR"
           --ticket "$TICKET"
         env:

@@ -20,7 +20,7 @@ build: # This job runs your code, so do not give it any protected variables.
   before_script:
     # Replace this with your copy of Quorumseal and a full commit hash.
     - SOURCE="git+https://git.acme.example/quorumseal@COMMIT"
-    - pip install "quorumseal[agent] @ $SOURCE"
+    - pip install "quorumseal @ $SOURCE"
 
 audience: # GitLab creates a token before its job starts, so this job runs first.
   extends: .quorumseal

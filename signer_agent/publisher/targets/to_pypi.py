@@ -19,6 +19,8 @@ from argparse import ArgumentParser
 from typing import Final, NoReturn
 from urllib.parse import unquote, urljoin, urlsplit
 
+from quorumseal.system.libraries import install_command
+
 try:
     import requests
     from packaging.metadata import parse_email
@@ -28,7 +30,7 @@ try:
     from twine.repository import Repository
     from twine.settings import Settings
 except ModuleNotFoundError:
-    sys.exit("Failed: twine is not installed. To add it, run: pipx inject quorumseal twine")
+    sys.exit(f"Failed: twine is not installed. To add it, run: {install_command('twine')}")
 
 _TIMEOUT_SECONDS: Final = 60
 _WAITS_SECONDS: Final = (0, 1, 2, 5, 10, 30, 60, 60, 120)

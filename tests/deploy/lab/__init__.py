@@ -24,6 +24,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from docs.tools.project_files import list_project_files
 from tests.harness.waiting import MAX_WAIT_SECONDS
 
 CHECKOUT: Final = "/root/quorumseal"
@@ -171,11 +172,9 @@ def _fill(lab: Lab) -> None:
     for name, text in _FILES.items():
         (lab.root / name).unlink(missing_ok=True)
         (lab.root / name).write_text(text)
-    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    for name in subprocess.check_output(command, cwd=_REPOSITORY, text=True).split("\0"):
-        if (_REPOSITORY / name).is_file():
-            copy = lab.root / CHECKOUT.lstrip("/") / name
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(_REPOSITORY / name, copy)
+    for name in list_project_files(_REPOSITORY):
+        copy = lab.root / CHECKOUT.lstrip("/") / name
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(_REPOSITORY / name, copy)
     lab.daemon("wheels", "python3 -m http.server --bind 10.77.0.1 --directory /lab/wheels 8099")
     lab.wait_for("curl --fail --silent --output /dev/null http://10.77.0.1:8099/")

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A missing library is reported before a command starts, and the lists of libraries agree."""
+
+import re
+import subprocess
+import sys
+import tomllib
+from collections.abc import Mapping
+from pathlib import Path
+
+import pytest
+
+from quorumseal.system import libraries
+
+ROOT = Path(__file__).parents[2]
+PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
+GROUPS = PYPROJECT["dependency-groups"]
+
+
+def package_names(requirements: list[str | dict[str, str]]) -> set[str]:
+    names = set()
+    for requirement in requirements:
+        if isinstance(requirement, dict):
+            names |= package_names(GROUPS[requirement["include-group"]])
+        else:
+            names.add(re.split("[>;]", requirement)[0])
+
+    if sys.version_info >= (3, 14):
+        names.discard("backports.zstd")
+    return names
+
+
+@pytest.mark.parametrize(
+    ("table", "requirements"),
+    [
+        (libraries.VERIFIER_LIBRARIES, GROUPS["verifier"]),
+        (libraries.AIR_GAPPED_LIBRARIES, GROUPS["air-gapped"]),
+        (libraries.AGENT_LIBRARIES, GROUPS["agent"]),
+        (libraries.ALL_LIBRARIES, PYPROJECT["project"]["dependencies"]),
+    ],
+)
+def test_each_table_has_the_packages_that_pyproject_lists(
+    table: Mapping[str, str], requirements: list[str | dict[str, str]]
+) -> None:
+    assert set(table.values()) == package_names(requirements)
+    assert libraries.list_missing(table) == []
+
+
+def test_the_test_group_repeats_the_extras_without_naming_quorumseal() -> None:
+    extras = PYPROJECT["project"]["optional-dependencies"]
+    requirements = {requirement for extra in extras.values() for requirement in extra}
+    other_extras = ",".join(sorted(extras.keys() - {"test"}))
+
+    assert requirements ^ set(GROUPS["test"]) == {f"quorumseal[{other_extras}]"}
+    assert "quorumseal" not in str(GROUPS)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "module", "package"),
+    [
+        ("verify widget.tgz", "msgspec", "msgspec"),
+        ("join", "Crypto", "pycryptodome"),
+        ("try", "uvicorn", "uvicorn"),
+        ("coordinator init acme", "sqlalchemy", "sqlalchemy"),
+    ],
+)
+def test_a_missing_library_is_reported_before_anything_starts(
+    command: str, module: str, package: str, tmp_path: Path
+) -> None:
+    program = f"import sys; sys.modules['{module}'] = None; from quorumseal.__main__ import main; main()"
+    ended = subprocess.run(
+        [sys.executable, "-c", program, *command.split()],
+        cwd=tmp_path,
+        env={"HOME": str(tmp_path), "TMPDIR": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+    assert ended.returncode == 2
+    assert ended.stdout == ""
+    assert ended.stderr.endswith(f" -P -m pip install {package}\n")
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_without_pip_the_command_uses_uv_but_not_one_from_the_current_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "uv").touch(mode=0o755)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setitem(sys.modules, "pip", None)
+    monkeypatch.setattr(sys, "executable", "/example/python")
+    monkeypatch.setattr(sys, "prefix", "/example")
+
+    monkeypatch.setenv("PATH", ".")
+    assert libraries.install_command("segno").startswith("/example/python -P -m ensurepip && ")
+
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert libraries.install_command("segno").endswith(
+        "pip install --directory / --python /example/python segno"
+    )
