@@ -165,7 +165,7 @@ def _bind(listen: str) -> socket.socket:
             bound.close()
         raise UserFacingError(
             "usage.settings",
-            f"The dashboard cannot listen on {listen}: {error.strerror}",
+            f"The dashboard cannot listen on {listen}: {error.strerror or error}",
             "Change the listen setting under [dashboard], or stop the program that uses this address.",
         ) from None
     return bound

@@ -61,7 +61,7 @@ def _read_credentials(file: Path, name: str) -> RegistryCredentials | None:
     except FileNotFoundError:
         return None
     except (OSError, ValueError, AttributeError, TypeError):
-        reason = f"the registry credentials file {file} is unreadable or malformed"
+        reason = f"a registry credentials file is unreadable or malformed: {file}"
         raise ImageError("image.login", reason, "Repair or remove the file, and log in again.") from None
     return RegistryCredentials(user=user, password=password) if colon else None
 

@@ -17,6 +17,7 @@ from deploy.releasing.image import choose_base
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.policy.bootstrap import preview_first_policy
 from quorumseal.policy.policy_file_reader import read_policy_config
+from tests.harness.host import needs_git
 
 ROOT = Path(__file__).resolve().parents[2]
 # This program replaces the real build, and reports the files that the build would have received.
@@ -36,6 +37,7 @@ def write(directory: Path, files: dict[str, str]) -> Path:
 
 
 @pytest.mark.slow
+@needs_git
 def test_a_release_build_uses_only_the_git_commit_and_ignores_local_files_and_settings(
     tmp_path: Path,
 ) -> None:
@@ -65,6 +67,7 @@ def test_a_release_build_uses_only_the_git_commit_and_ignores_local_files_and_se
 @pytest.mark.parametrize(
     ("last_line", "left"), [("true", ["quorumseal@1.0"]), ("false", []), ('ln -s .. "$2/link"', [])]
 )
+@needs_git
 def test_the_rebuild_script_leaves_a_complete_build_of_the_tag_or_nothing(
     tmp_path: Path, last_line: str, left: list[str]
 ) -> None:

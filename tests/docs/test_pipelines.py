@@ -8,6 +8,7 @@ import tomllib
 import pytest
 
 from tests.docs.guide import Guide
+from tests.harness.host import needs_git
 from tests.harness.operator_cli import DIRECTORY
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually
@@ -134,6 +135,7 @@ def test_the_npm_commands_publish_and_then_deprecate_a_version(team: ProcessOrg)
         assert b'"deprecated"' in npm.call("@acme%2Fwidget")
 
 
+@needs_git
 def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
     guide, server = Guide("how-to/publish-targets.md#Trusted publishing", team), team.computer("publisher")
     shell(
@@ -145,6 +147,7 @@ def test_the_relay_command_pushes_a_tag(team: ProcessOrg) -> None:
 
 
 @pytest.mark.deep("guides")
+@needs_git
 def test_the_monitor_reports_a_release_that_was_published_with_a_stolen_token(team: ProcessOrg) -> None:
     guide = Guide("how-to/monitor.md", team.create_organization())
     with running_pypiserver(team.computer("index")) as index:

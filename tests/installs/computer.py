@@ -28,7 +28,7 @@ class NewComputer:
         self.home = directory / "alice smith"
         self.source = self.home / "my downloads" / "quorumseal"
         self.programs = directory / "programs"
-        self.temporary = Path(f"{directory}/tmp".ljust(TMPDIR_CHARS, "p"))
+        self.temporary = Path(f"{directory}/long-".ljust(TMPDIR_CHARS, "x"))
 
     def add_uv(self) -> None:
         uv = shutil.which("uv")

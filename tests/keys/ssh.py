@@ -4,13 +4,13 @@
 import os
 import shutil
 import subprocess
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
+from tests.harness.host import socket_directory
 from tests.harness.waiting import eventually
 
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
@@ -45,10 +45,10 @@ def find_authenticator() -> str:
 
 @contextmanager
 def running_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Yield a directory with a short path, because a socket's path is limited to about 100 characters."""
+    """Start an ssh-agent, and yield the directory that contains its socket."""
     if shutil.which("ssh-agent") is None:
         pytest.skip("keys, for lack of ssh-agent")
-    with tempfile.TemporaryDirectory() as name:
+    with socket_directory() as name:
         place = Path(name, "socket")
         monkeypatch.setenv("SSH_AUTH_SOCK", str(place))
         monkeypatch.setenv("SOFTHSM2_CONF", f"{name}/softhsm.conf")

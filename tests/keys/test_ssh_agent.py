@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 import socket
-import tempfile
 import threading
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from quorumseal.keys.key_loader import open_key, read_public_key
 from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import Scheme
+from tests.harness.host import socket_directory
 from tests.harness.keys import secret
 from tests.keys.harness import fail_if_prompted
 from tests.keys.ssh import SOFTHSM, add_to_agent, find_authenticator, make_key, run
@@ -92,7 +92,7 @@ def test_an_invalid_ssh_agent_response_gives_no_keys_and_no_signature(
                 caller.recv(1000)
                 caller.sendall(answer)
 
-    with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as listener:
+    with socket_directory() as directory, socket.socket(socket.AF_UNIX) as listener:
         monkeypatch.setenv("SSH_AUTH_SOCK", f"{directory}/socket")
         listener.bind(f"{directory}/socket")
         listener.listen()

@@ -124,7 +124,7 @@ def test_a_missing_postgresql_driver_error_shows_the_install_command(monkeypatch
     refused = run_operator_command(
         f"coordinator init acme {THREE} --database postgresql://alice@db.acme.example/a", exit_code=2
     )
-    assert "pipx install --force" in refused.err
+    assert "pip install 'psycopg[binary]'" in refused.err
 
 
 def test_restore_refuses_a_log_signed_by_another_key_even_into_an_empty_database() -> None:

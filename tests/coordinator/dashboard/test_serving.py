@@ -5,6 +5,7 @@ import asyncio
 import socket
 import stat
 import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
@@ -21,6 +22,7 @@ from coordinator.dashboard.settings import DashboardSettings, read_dashboard_set
 from quorumseal.errors import QuorumsealError, UserFacingError
 from tests.coordinator.dashboard.harness import DashboardHarness
 from tests.coordinator.fake_context import FakeContext
+from tests.harness.host import socket_directory
 from tests.harness.waiting import eventually
 
 PROXY = 'url = "https://audit.acme.example"\n'
@@ -233,8 +235,15 @@ def test_stopping_closes_a_connection_whose_response_is_still_unread(monkeypatch
             assert accepted.fileno() == -1
 
 
-def test_the_unix_socket_has_mode_660_and_only_a_stale_one_is_replaced(tmp_path: Path) -> None:
-    path, app = tmp_path / "pages.sock", PlainTextResponse("")
+@pytest.fixture
+def sockets() -> Iterator[Path]:
+    with socket_directory() as directory:
+        yield directory
+
+
+def test_the_unix_socket_has_mode_660_and_only_a_stale_one_is_replaced(sockets: Path) -> None:
+    path = sockets / "pages.sock"
+    app = PlainTextResponse("")
     with socket.socket(socket.AF_UNIX) as killed:
         killed.bind(str(path))
     with closing(server.DashboardServer(str(path), app)) as pages:
@@ -245,8 +254,9 @@ def test_the_unix_socket_has_mode_660_and_only_a_stale_one_is_replaced(tmp_path:
     assert not path.exists()
 
 
-def test_a_regular_file_at_the_socket_path_is_not_removed(tmp_path: Path) -> None:
-    (path := tmp_path / "coordinator.db").write_text("the log")
+def test_a_regular_file_at_the_socket_path_is_not_removed(sockets: Path) -> None:
+    path = sockets / "coordinator.db"
+    path.write_text("the log")
     with pytest.raises(UserFacingError, match="in use"):
         server.DashboardServer(str(path), PlainTextResponse(""))
     assert path.read_text() == "the log"

@@ -15,6 +15,7 @@ import pytest
 
 from signer_agent.inspection.formats.decompression import BoundedStream, UnreadableArtifactError
 from signer_agent.inspection.formats.tar_archive import BLOCK, read_entries
+from tests.harness.host import needs_git
 from tests.signer_agent.inspection.archives import entry, record, tar, with_field
 from tests.signer_agent.inspection.samples import needs, read
 
@@ -27,7 +28,10 @@ require("module").createRequire(process.argv[1])("tar").c({file: "../out", sync:
 WRITERS = (
     "tar cf ../out --format=gnu .",
     "tar cf ../out --format=posix .",
-    f"git init -q && git add . && git {AUTHOR} commit -qm a && git archive -o ../out --format=tar HEAD",
+    pytest.param(
+        f"git init -q && git add . && git {AUTHOR} commit -qm a && git archive -o ../out --format=tar HEAD",
+        marks=needs_git,
+    ),
     "npm pack --silent --offline --no-update-notifier --cache ../cache && mv *.tgz ../out",
     f"node -e '{PACK_WITH_TIMES}' $(realpath $(command -v npm))",
 )

@@ -3,6 +3,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 from base64 import b64encode
@@ -12,6 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Event
 from typing import Any, Final
+
+import pytest
 
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.harness.waiting import eventually, wait_for_event
@@ -90,6 +93,8 @@ def receiving() -> Iterator[Receiver]:
 @contextmanager
 def running_git_server(directory: Path) -> Iterator[str]:
     """Serve an empty repository with ``git http-backend``, and yield its URL. Anyone can push to it."""
+    if not shutil.which("git"):
+        pytest.skip("monitoring Git tags, for lack of git")
     directory.mkdir()
     shell(directory, "git init -q --bare widget.git; git -C widget.git config http.receivepack true")
 

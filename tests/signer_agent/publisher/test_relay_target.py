@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness.host import needs_git
 from tests.harness.process_org import free_address
 from tests.signer_agent.inspection.archives import entry, tgz
 from tests.signer_agent.publisher.harness import (
@@ -19,7 +20,7 @@ from tests.signer_agent.publisher.harness import (
     run_target,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, needs_git]
 WORKFLOW = ".github/workflows/relay.yml"
 
 
