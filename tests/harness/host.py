@@ -14,6 +14,6 @@ needs_git = pytest.mark.skipif(not shutil.which("git"), reason="features that us
 
 @contextmanager
 def socket_directory() -> Iterator[Path]:
-    """Yield a directory for Unix sockets. Their paths are limited to about 100 bytes, which TMPDIR may fill."""
+    """Yield a directory for Unix sockets. A long TMPDIR would exceed their limit of about 100 bytes."""
     with TemporaryDirectory(dir="/tmp") as directory:
         yield Path(directory)
