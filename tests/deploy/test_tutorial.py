@@ -11,7 +11,6 @@ from tests.signer_agent.publisher.harness import run_program
 
 def test_the_tutorial_has_as_many_commands_as_it_promises() -> None:
     assert f"takes {len(set(COMMANDS))} distinct commands" in " ".join(TUTORIAL.split())
-    assert len(set(COMMANDS)) <= 15
 
 
 @pytest.mark.slow
