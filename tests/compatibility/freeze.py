@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Save the files that this version writes, as compatibility fixtures that all later versions must read.
 
-Run this script once for each version:
+Run this script once for each version, except for release candidates:
 
     scripts/with-postgresql .venv/bin/python -m tests.compatibility.freeze
 
@@ -37,6 +37,10 @@ _SAVED_FILES: Final = {
 
 
 def main() -> None:
+    if "rc" in VERSION:
+        print(f"Saved no fixtures, because {VERSION} is a release candidate.")
+        return
+
     target = _PROJECT / "tests/compatibility" / VERSION
     if target.exists():
         sys.exit(f"The fixtures for {VERSION} already exist, and existing fixtures must not change.")

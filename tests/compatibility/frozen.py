@@ -21,8 +21,8 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 
 FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
 """The directory of each version. Every later version must verify the files in its ``consumer`` directory."""
-UPGRADABLE: Final = [directory for directory in FROZEN if directory.name not in ("1.0.0rc1", "1.0.0rc2")]
-"""The versions whose database, agent home, and API must also work."""
+UPGRADABLE: Final = [directory for directory in FROZEN if "rc" not in directory.name]
+"""The versions whose database, agent home, and API must also work. That excludes release candidates."""
 
 
 def write_test_key(file: Path, label: str) -> None:

@@ -50,8 +50,16 @@ def fields_of(value: Any, path: str = "") -> set[str]:
     return {path if path.endswith((".as_of", ".message")) else f"{path} = {value!r}"}
 
 
-def test_compatibility_fixtures_exist_for_the_current_version() -> None:
-    assert quorumseal.__version__ in [path.name for path in FROZEN], "see tests/compatibility/freeze.py"
+def test_the_current_version_has_fixtures_unless_it_is_a_release_candidate() -> None:
+    version = quorumseal.__version__
+    saved_versions = [directory.name for directory in UPGRADABLE]
+    assert "rc" in version or version in saved_versions, "see tests/compatibility/freeze.py"
+
+
+def test_release_candidates_have_only_consumer_fixtures() -> None:
+    candidates = set(FROZEN) - set(UPGRADABLE)
+    saved = {path.name for directory in candidates for path in directory.iterdir()}
+    assert saved == {"consumer"}
 
 
 @each_version
