@@ -129,7 +129,7 @@ def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> No
     with log.open("w") as written:
         agent = team.spawn("rebuilder", "agent run", stdout=written, stderr=written)
     try:
-        waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280") for name in ("alice", "bob")]
+        waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280s") for name in ("alice", "bob")]
         ended = [team.finish(process, exit_code=None).exit for process in waits]
         expect("the rebuilder approves, and the release is published", ended == [0, 0])
     finally:

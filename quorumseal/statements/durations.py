@@ -14,10 +14,13 @@ _DURATION: Final = re.compile(r"(0|[1-9][0-9]{0,7})([dhms])")
 
 
 def read_duration(text: str) -> timedelta:
-    """Parse a duration such as ``90s``, ``10m``, ``72h``, or ``3d``."""
+    """Parse a duration such as ``90s``, ``10m``, ``72h``, or ``3d``. Only ``0`` needs no unit."""
+    if text == "0":
+        return timedelta(0)
+
     match = _DURATION.fullmatch(text)
     if match is None:
-        raise FormatError(f"expected a duration like 10m, 12h, or 3d, got {quoted(text)}")
+        raise FormatError(f"expected a duration like 90s, 10m, 12h, or 3d, got {quoted(text)}")
     span = timedelta(seconds=int(match[1]) * _SECONDS[match[2]])
     if span > timedelta(days=MAX_DURATION_DAYS):
         raise FormatError(f"the duration {quoted(text)} is more than a year")

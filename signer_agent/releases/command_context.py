@@ -272,10 +272,10 @@ def add_statement_options(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def add_deadline_option(parser: ArgumentParser, about: str) -> None:
-    """Add ``--deadline``. The help text consists of ``about``, followed by examples of durations."""
-    about += ", such as 12h or 2d"
-    parser.add_argument("--deadline", type=_read_span, metavar="TIME", help=about)
+def add_duration_option(parser: ArgumentParser, name: str, about: str) -> None:
+    """Add an option that takes a duration. Its help text consists of ``about``, followed by examples."""
+    about += ", such as 90s, 10m, 12h, or 2d"
+    parser.add_argument(name, type=_read_span, metavar="DURATION", help=about)
 
 
 def _read_span(text: str) -> timedelta:

@@ -3,9 +3,9 @@
 
 import sys
 import time
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser
 from collections.abc import Mapping
-from contextlib import suppress
+from datetime import timedelta
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -19,7 +19,7 @@ from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.releases.command_context import STATE_CODES, CommandContext
+from signer_agent.releases.command_context import STATE_CODES, CommandContext, add_duration_option
 from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.replica.errors import explain, withheld_error
@@ -60,15 +60,13 @@ class Options(AgentOptions):
 
     release: ReleaseId | None
     confirmed: bool
-    timeout: float
+    timeout: timedelta | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
     parser.add_argument("--confirmed", action="store_true", help="wait until every stop is confirmed")
-    parser.add_argument(
-        "--timeout", type=_read_seconds, default=inf, metavar="S", help="stop waiting after S seconds"
-    )
+    add_duration_option(parser, "--timeout", "stop waiting after this time")
     add_agent_options(parser)
 
 
@@ -76,8 +74,11 @@ def run(options: Options) -> int:
     if options.confirmed == (options.release is not None):
         next_step = "Give either a release, such as widget@1.0, or --confirmed."
         raise UserFacingError("usage.arguments", "It is not clear what to wait for", next_step)
-    with open_agent(options, waits_seconds=options.timeout) as agent:
-        context, end = CommandContext(agent, options), time.monotonic() + options.timeout
+
+    max_seconds = inf if options.timeout is None else options.timeout.total_seconds()
+    with open_agent(options, waits_seconds=max_seconds) as agent:
+        context = CommandContext(agent, options)
+        end = time.monotonic() + max_seconds
         if options.release is None:
             return _wait_until_confirmed(context, end)
         record = _wait_until_decided(context, options.release, end)
@@ -172,10 +173,3 @@ def _sync(context: CommandContext, end: float, seconds: float) -> None:
             time.sleep(_PAUSE_SECONDS)
         else:
             return
-
-
-def _read_seconds(text: str) -> float:
-    with suppress(ValueError):
-        if (seconds := float(text)) >= 0:
-            return seconds
-    raise ArgumentTypeError("expected a number of seconds")

@@ -14,7 +14,7 @@ from quorumseal.statements.policy_settings import require_settings
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import (
     StatementOptions,
-    add_deadline_option,
+    add_duration_option,
     add_statement_options,
     open_context,
 )
@@ -38,7 +38,7 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    add_deadline_option(parser, "add this much time instead of the policy's deadline")
+    add_duration_option(parser, "--deadline", "add this much time instead of the policy's deadline")
     add_statement_options(parser)
 
 

@@ -28,7 +28,7 @@ from quorumseal.terminal.record_screen import draw_own_findings
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from signer_agent.agent import Agent
-from signer_agent.releases.command_context import CommandContext, add_deadline_option
+from signer_agent.releases.command_context import CommandContext, add_duration_option
 from signer_agent.releases.last_reviewed import note_files
 from signer_agent.releases.release_argument import ReleaseId, describe_request, describe_requester
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
@@ -67,7 +67,7 @@ class NewRequestOptions(AgentOptions, ConsentOptions):
 def add_request_options(parser: ArgumentParser, *, reason_help: str, requires_reason: bool) -> None:
     """Add the options that every command that creates a request accepts."""
     parser.add_argument("--ticket", type=_read_ticket, metavar="ID", help="a change ticket's ID or URL")
-    add_deadline_option(parser, "how long approvers have to respond")
+    add_duration_option(parser, "--deadline", "how long approvers have to respond")
     parser.add_argument("--no-approve", action="store_true", help="send the request without approving it")
     add_consent_options(parser, reason_help=reason_help, requires_reason=requires_reason)
     add_agent_options(parser)

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each command's ``Options`` class, which mypy trusts, must describe what its parser really produces."""
 
-from argparse import Action, ArgumentParser, _AppendAction
+import re
+from argparse import Action, ArgumentParser, ArgumentTypeError, _AppendAction
+from datetime import timedelta
 from types import GenericAlias
 from typing import Any, get_type_hints
 
@@ -34,3 +36,48 @@ def test_the_annotations_of_a_command_match_its_parser(name: str) -> None:
         # Commands that share an options class can differ in whether they require an argument.
         allowed = [expected | None] if can_be_none else [expected, *[expected | None] * action.required]
         assert annotations[action.dest] in allowed, action.dest
+
+
+def looks_like_a_duration(action: Action) -> bool:
+    """Return whether an argument's type, name, or help suggests that its value is a length of time."""
+    if action.nargs == 0:
+        return False
+    if parsed_type(action) in (timedelta, float):
+        return True
+
+    description = f"{action.dest} {action.metavar} {action.help}".lower()
+    words = "duration|timeout|deadline|interval|how long|seconds|minutes|hours|days"
+    return re.search(words, description) is not None
+
+
+@pytest.fixture(scope="module")
+def duration_readers() -> dict[str, Any]:
+    """Return the function that parses each duration option of each command."""
+    readers = {}
+    for name in COMMANDS:
+        parser = ArgumentParser(add_help=False)
+        load_command(name).add_arguments(parser)
+        for action in filter(looks_like_a_duration, parser._actions):
+            readers[f"{name} --{action.dest}"] = action.type or str
+
+    assert {"wait --timeout", "request --deadline"} <= readers.keys()
+    return readers
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"), [("0", 0), ("0s", 0), ("60s", 60), ("10m", 600), ("12h", 43_200), ("2d", 172_800)]
+)
+def test_every_duration_option_accepts_the_same_forms(
+    duration_readers: dict[str, Any], text: str, seconds: int
+) -> None:
+    for option, read in duration_readers.items():
+        assert read(text) == timedelta(seconds=seconds), option
+
+
+@pytest.mark.parametrize("text", ["", "60", "0.5", "1.5h", "-1s", "3w", "inf"])
+def test_every_duration_option_refuses_other_forms_with_examples(
+    duration_readers: dict[str, Any], text: str
+) -> None:
+    for read in duration_readers.values():
+        with pytest.raises(ArgumentTypeError, match="like 90s, 10m, 12h, or 3d"):
+            read(text)

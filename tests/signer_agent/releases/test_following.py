@@ -88,7 +88,7 @@ def test_wait_cosigns_the_log_and_exits_with_the_code_for_the_release_status(peo
     people.org.reject(people.org.submit_request(version="3.0"), "carol")
     people.run("rita", "wait widget@1.0 --timeout 0", exit_code=5)
     people.run("bob", "wait widget@1.0")
-    people.run("bob", "wait widget@2.0 --timeout 0.1", exit_code=5)
+    people.run("bob", "wait widget@2.0 --timeout 1s", exit_code=5)
     people.run("bob", "wait widget@3.0", exit_code=3)
     assert people.run("bob", "wait widget@4.0", exit_code=3).code == "release.unknown"
 

@@ -121,7 +121,7 @@ def test_wait_keeps_waiting_while_a_revocation_collects_its_approvals(people: Cl
         return page
 
     people.link.calls, people.link.change_page = [], approve_meanwhile
-    assert "Confirmed." in people.run("carol", "wait --confirmed --timeout 60").text
+    assert "Confirmed." in people.run("carol", "wait --confirmed --timeout 60s").text
 
 
 def test_a_veto_of_the_ratification_says_that_the_break_glass_release_stays_valid(people: CliOrg) -> None:
