@@ -52,7 +52,8 @@ computers. For example:
 
 To release from CI to a registry, replace --address with options like these:
 
-    --url https://releases.acme.example --publisher pypi:widget \\
+    --url https://releases.acme.example \\
+    --publisher 'pypi:widget https://pypi.acme.example/simple' \\
     --job github.com/acme/widget=456789 --account alice=583231
 
 Each ID is the number by which GitHub or GitLab identifies the repository or

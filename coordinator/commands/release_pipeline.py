@@ -63,7 +63,13 @@ def add_pipeline_options(parser: ArgumentParser) -> None:
     add("--job REPO=ID", r"(([^/=]+)/.+)=(\d+)", "github.com/acme/widget=456789", "the CI job's repository")
     parser.add_argument("--gitlab", action="store_true", help="the host in --job is a self-managed GitLab")
     add("--account NAME=ID", r"([^=]+)=(\d+)", "alice=583231", "a person who may push tags", "append")
-    add("--publisher PACKAGE", r"(pypi|npm):(.+)", "pypi:widget or npm:@acme/widget", "where to publish")
+    location = "'pypi:widget https://pypi.acme.example/simple'"
+    add(
+        "--publisher LOCATION",
+        r"(pypi|npm):(\S+) (\S+)",
+        location,
+        "a pypi: or npm: package and its registry",
+    )
 
 
 def suggest_settings(options: PipelineOptions, products: list[str]) -> PolicySettings:
@@ -96,13 +102,15 @@ def _suggest_job(product: str, repository: str, host: str, number: str) -> Trust
     return TrustedCiJob(product=product, machine=JOB_MACHINE, provider=provider, issuer=issuer, **place)
 
 
-def _suggest_target(product: str, registry: str, package: str) -> Target:
+def _suggest_target(product: str, registry: str, package: str, url: str) -> Target:
     """Return a target for the files that ``python -m build`` or ``npm pack`` creates for a package."""
     files: tuple[str, ...] = (package.removeprefix("@").replace("/", "-") + "-{version}.tgz",)
     if registry == "pypi":
         stem = re.sub(r"[-_.]+", "_", package).lower()
         files = stem + "-{version}-*.whl", stem + "-{version}.tar.gz"
-    name, location = f"{product}-{registry}", f"{registry}:{package}"
+
+    name = f"{product}-{registry}"
+    location = f"{registry}:{package} {url}"
     return Target(
         name=name, product=product, files=files, location=location, publisher="publisher", break_glass=True
     )

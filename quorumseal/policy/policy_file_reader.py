@@ -221,8 +221,8 @@ def _read_target(name: str, fields: FieldReader) -> Target:
     fields.require_known("product", "files", "staging", "location", "publisher", *flags)
     given = {setting: fields.value(setting) for setting in fields.names()}
     target = Target.read(FieldReader({"files": [], "break_glass": True, **given, "name": name}, fields.where))
-    if (kind := str(target.location).partition(":")[0]) in REMOVED_LOCATION_KINDS:
-        raise FormatError(f"the target {target.name} has a {kind}: location, which is no longer supported")
+    _check_location(target)
+
     # A setting that is false is omitted, so that each target has only one signed form.
     return replace(
         target,
@@ -230,6 +230,19 @@ def _read_target(name: str, fields: FieldReader) -> Target:
         break_glass=target.break_glass or None,
         tags_start_requests=target.tags_start_requests or None,
     )
+
+
+def _check_location(target: Target) -> None:
+    """Refuse a location that the monitor could not read.
+
+    ``Target.check`` is more lenient, because verifiers must still read the targets of old bundles.
+    """
+    package, _, url = (target.location or "").partition(" ")
+    kind = package.partition(":")[0]
+    if kind in REMOVED_LOCATION_KINDS:
+        raise FormatError(f"the target {target.name} has a {kind}: location, which is no longer supported")
+    if kind in ("npm", "pypi") and not url:
+        raise FormatError(f'the target {target.name} needs its registry\'s URL: location = "{package} URL"')
 
 
 def _read_accounts(table: FieldReader) -> list[JsonValue]:

@@ -105,7 +105,7 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # [targets.widget-pypi]
 # product = "widget"
 # files = ["widget-{{version}}-*.whl", "widget-{{version}}.tar.gz"]
-# location = "pypi:widget"  # Optional. Approvers and the monitor use it.
+# location = "pypi:widget https://pypi.acme.example/simple"  # Optional.
 # publisher = "publisher"   # Optional. A machine with the role "publishers".
 # manual = false            # If true, wait for "quorumseal publish".
 # break_glass = true        # If false, emergency releases do not go here.

@@ -143,7 +143,7 @@ class Target(JsonObject):
     files: Annotated[tuple[str, ...], Bounds(0, MAX_PATTERNS)]
     """Patterns for artifact names, in which ``{version}`` is the version and ``*`` is part of a name."""
     location: str | None = None
-    """Where users get the files, such as ``pypi:widget``. It is shown to approvers, and is not a command."""
+    """Where users get the files, such as ``pypi:widget URL``. Approvers see it, and it is not a command."""
     publisher: Name | None = None
     """The machine signer that delivers approved releases, or None if people deliver them by other means."""
     manual: bool | None = None
@@ -167,7 +167,7 @@ class Target(JsonObject):
                 )
         if self.location is not None and not re.fullmatch(LOCATION, self.location, re.ASCII):
             raise FormatError(
-                f"the location of the target {self.name} must look like pypi:widget, without credentials"
+                f"the location of the target {self.name} must look like 'pypi:NAME URL', without credentials"
             )
         if bool(self.files) == (self.staging is not None):
             raise FormatError(f"the target {self.name} needs either files or, for an image, staging")

@@ -17,7 +17,7 @@ class CannotTellError(Exception):
 
 
 class Location(Frozen):
-    """A parsed location, such as ``npm:widget https://npm.acme.example/``. The URL is optional."""
+    """A parsed location, such as ``npm:widget https://npm.acme.example/``. Only packages have a URL."""
 
     text: str
     kind: str

@@ -30,7 +30,6 @@ _SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
 _GIT_REF: Final = re.compile(
     r"^(?:0000)?[0-9a-f]{4}([0-9a-f]{40,64}) refs/(tags|heads)/([^\0\n]+)", re.MULTILINE
 )
-_PUBLIC_REGISTRIES: Final = {"npm": "https://registry.npmjs.org", "pypi": "https://pypi.org/simple"}
 _Get = Callable[[str, str], HttpResponse]
 
 
@@ -72,9 +71,11 @@ def _with_plain_name(item: Item) -> Item:
     )
 
 
-def registry_url(location: Location) -> str:
-    """Return the URL in a location, or else that of the ecosystem's public registry."""
-    url = location.name if location.kind == "git" else location.url or _PUBLIC_REGISTRIES[location.kind]
+def _registry_url(location: Location) -> str:
+    """Return the URL in a location. There is no default, because it could differ between computers."""
+    url = location.name if location.kind == "git" else location.url
+    if not url:
+        raise CannotTellError("its location in the policy lacks the registry's URL")
     if not url.startswith(("https://", "http://")):
         raise CannotTellError("its address must start with https://")
     return url.rstrip("/")
@@ -83,7 +84,7 @@ def registry_url(location: Location) -> str:
 def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
     if location.kind == "oci":
         return _read_image_tags(location, fetcher, known_tags)
-    url = registry_url(location)
+    url = _registry_url(location)
     get = partial(fetcher.get_listing, deadline=fetcher.wait_for_turn(urlsplit(url).hostname or ""))
     return _READERS[location.kind](location.name, url, get)
 

@@ -13,6 +13,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
 INIT = "coordinator init acme --product widget --signer alice=engineering --signer bob=security"
+PUBLISHER = "--publisher 'pypi:widget https://pypi.acme.example/simple'"
 JOB = "--job github.com/acme/widget=456789 --account alice=583231"
 
 
@@ -47,12 +48,13 @@ def test_init_without_a_url_warns_that_revoked_releases_will_still_verify(team: 
 def test_a_publisher_gets_an_invitation_and_a_target(
     team: ProcessOrg, package: str, files: list[str]
 ) -> None:
-    invitations = team.run(OPERATOR, f"{INIT} --publisher {package} --json").json["invitations"]
+    location = f"{package} https://registry.acme.example/packages"
+    invitations = team.run(OPERATOR, f"{INIT} --publisher '{location}' --json").json["invitations"]
     assert invitations.keys() == {"alice", "bob", "publisher"}
     policy = read_toml(team, "policy.toml")
     (target,) = policy["targets"].values()
     delivery = {"publisher": "publisher", "break_glass": True}
-    assert target == {"product": "widget", "files": files, "location": package, **delivery}
+    assert target == {"product": "widget", "files": files, "location": location, **delivery}
     assert policy["witnesses"]["members"] == ["alice", "bob", "publisher"]
 
 
@@ -99,8 +101,10 @@ def test_a_repository_on_a_self_managed_gitlab_gets_a_gitlab_job(team: ProcessOr
         ("--job codeberg.org/acme/widget=1 --account alice=1", "The CI system at codeberg.org is unknown"),
         ("--account alice=1", "--job and --account must be used together"),
         (f"{JOB} --account dan=2", "lists dan, but the policy has no such person"),
-        ("--publisher pypi:widget --product gadget", "allow one --product"),
-        ("--publisher pypi:widget --signer publisher=release", "under both [people] and [machines]"),
+        ("--publisher pypi:widget", "such as 'pypi:widget https://pypi.acme.example/simple'"),
+        ("--publisher 'npm:widget https://team:secret@npm.acme.example'", "without credentials"),
+        (f"{PUBLISHER} --product gadget", "allow one --product"),
+        (f"{PUBLISHER} --signer publisher=release", "under both [people] and [machines]"),
     ],
 )
 def test_invalid_options_create_nothing(team: ProcessOrg, options: str, message: str) -> None:

@@ -224,7 +224,8 @@ def ship_a_hotfix_on_saturday(quarter: Quarter) -> None:
     quarter.advance_to(5, "Saturday")
     quarter.push("alice", "1.2.1")
     declared = quarter.run("alice", "break-glass widget@1.2.1 --reason 'Logins fail.'", "yes")
-    assert "To widget-pypi (pypi:widget). An upload cannot be undone." in declared.text
+    location = "pypi:widget https://pypi.acme.example/simple"
+    assert f"To widget-pypi ({location}). An upload cannot be undone." in declared.text
     approved = quarter.run("bob", suggested(declared, "approve"), "yes")
     assert re.search("will be published on .* unless someone vetoes it", approved.text)
     quarter.wait_for_publisher("widget 1.2.1 will be published")

@@ -25,16 +25,18 @@ from tests.policy.harness import (
     with_signatures,
 )
 
+LOCATION = "pypi:widget https://pypi.acme.example/simple"
 WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["publishers"]')
 WITH = f"""{WITHOUT}
 [targets.widget-pypi]
 product = "widget"
 files = ["widget-{{version}}.tar.gz"]
-location = "pypi:widget"
+location = "pypi:widget https://pypi.acme.example/simple"
 publisher = "ci"
 """
 TARGET = (
-    "When a release is approved, ci delivers widget-{version}.tar.gz of widget to pypi:widget. "
+    "When a release is approved, ci delivers widget-{version}.tar.gz of widget to "
+    "pypi:widget https://pypi.acme.example/simple. "
     "Emergency releases are published too, which cannot be undone."
 )
 
@@ -65,7 +67,7 @@ def change_to(org: InMemoryOrg, file: str) -> None:
     ("was", "now"),
     [
         ("pypi:widget", "pypi:other"),
-        ('location = "pypi:widget"', ""),
+        ('location = "pypi:widget https://pypi.acme.example/simple"', ""),
         ('product = "widget"', 'product = "gadget"'),
     ],
 )
@@ -92,7 +94,7 @@ def test_a_target_gets_emergency_releases_unless_it_opts_out(line: str, signed: 
 def test_the_example_in_the_comments_is_valid() -> None:
     (example,) = re.findall(r"# \[targets.*\n(?:#.*\n)*", write_policy_config(read_policy_config(FILE)))
     config = read_policy_config(FILE + re.sub("(?m)^# ", "", example))
-    assert [target.location for target in config.settings.targets or ()] == ["pypi:widget"]
+    assert [target.location for target in config.settings.targets or ()] == [LOCATION]
 
 
 def test_the_summary_shows_each_target() -> None:
@@ -112,7 +114,7 @@ def test_adding_and_removing_a_target_are_both_marked_as_weakening() -> None:
         ('product = "widget"', 'product = "gadget"'),
         (".tar.gz", ".*"),
         ("pypi:widget", "pypi:other"),
-        ('location = "pypi:widget"', ""),
+        ('location = "pypi:widget https://pypi.acme.example/simple"', ""),
         ('publisher = "ci"', ""),
         ('publisher = "ci"', 'publisher = "ci"\nmanual = true'),
         ('publisher = "ci"', 'publisher = "ci"\nbreak_glass = false'),
@@ -129,7 +131,7 @@ def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentia
     apply_edit(org, remove=names("ci"))
     assert [
         (target.location, target.publisher, target.break_glass) for target in org.settings.targets or ()
-    ] == [("pypi:widget", None, True)]
+    ] == [(LOCATION, None, True)]
     changes = compare_policies(before.root, before.policy, org.state.root, org.state.policy)
     assert any(
         change.weakens and "revoke its registry credentials" in change_text(change) for change in changes
@@ -150,10 +152,12 @@ def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentia
         ('ci = ["publishers"]', 'ci = ["publishers", "engineering"]', "but its role engineering can"),
         ('veto = ["security"]', 'veto = ["publishers"]', "but its role publishers can"),
         ('duration = "2d"', 'requesters = ["publishers"]', "but its role publishers can"),
-        ("pypi:widget", "git:https://alice:hunter2@acme.example", "without credentials"),
-        ("pypi:widget", "oci:acme.example/widget", "needs staging instead of files"),
-        ("pypi:widget", "crates:widget", "crates: location, which is no longer supported"),
-        ("pypi:widget", "github:acme/widget", "github: location, which is no longer supported"),
+        (LOCATION, "git:https://alice:hunter2@acme.example", "without credentials"),
+        (LOCATION, "oci:acme.example/widget", "needs staging instead of files"),
+        (LOCATION, "pypi:widget", "needs its registry's URL"),
+        (LOCATION, "npm:@acme/widget", "needs its registry's URL"),
+        (LOCATION, "crates:widget", "crates: location, which is no longer supported"),
+        (LOCATION, "github:acme/widget", "github: location, which is no longer supported"),
         ("widget-{version}", "../widget", "must look like widget-{version}-*.whl"),
         ('["widget-{version}.tar.gz"]', "[]", "files"),
         ('publisher = "ci"', "manual = true", "needs a publisher"),
@@ -182,7 +186,7 @@ def test_the_machine_signer_of_a_ci_job_cannot_be_a_publisher(roles: str) -> Non
     ],
 )
 def test_relaxing_a_target_without_a_publisher_is_marked_as_weakening(added: str, text: str) -> None:
-    monitored = WITH.replace('publisher = "ci"', "").replace("pypi:widget", "git:https://acme.example/widget")
+    monitored = WITH.replace('publisher = "ci"', "").replace(LOCATION, "git:https://acme.example/widget")
     strict = monitored + added.replace("true", "false")
     ((change, weakens),) = differences(strict, monitored + added)
     assert (weakens, change.count(text), text in change.partition("Old target")[0]) == (True, 1, True)

@@ -3515,7 +3515,7 @@ type ReleaseRecord_Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the target in the policy.
 	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
-	// Where users get the files, such as "pypi:widget".
+	// Where users get the files, such as "pypi:widget https://pypi.acme.example/simple".
 	Location *string `protobuf:"bytes,2,opt,name=location,proto3,oneof" json:"location,omitempty"`
 	// The machine signer that delivers to the target.
 	Publisher string `protobuf:"bytes,3,opt,name=publisher,proto3" json:"publisher,omitempty"`

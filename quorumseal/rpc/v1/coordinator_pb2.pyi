@@ -1796,7 +1796,7 @@ class ReleaseRecord(_message.Message):
         target: _builtins.str
         """The name of the target in the policy."""
         location: _builtins.str
-        """Where users get the files, such as "pypi:widget"."""
+        """Where users get the files, such as "pypi:widget https://pypi.acme.example/simple"."""
         publisher: _builtins.str
         """The machine signer that delivers to the target."""
         state: _builtins.str

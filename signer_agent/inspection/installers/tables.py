@@ -86,8 +86,7 @@ SOURCE_DISTRIBUTION: Final = Table(
     paths=re.compile(r"src/[^/]+|[^/]+/", re.DOTALL),
 )
 
-# https://docs.npmjs.com/cli/configuring-npm/package-json
-# https://docs.npmjs.com/cli/using-npm/scripts#npm-install
+# See "npm help package.json", and the section "npm install" of "npm help scripts".
 MANIFEST: Final = _parsed(_NPM_DIRECTORY + r"package\.json", npm.compare_manifests)
 NPM: Final = Table(
     rows=(
@@ -98,7 +97,7 @@ NPM: Final = Table(
     )
 )
 
-# https://www.debian.org/doc/debian-policy/ch-maintainerscripts.html
+# See chapter 6 of the Debian Policy Manual, "Package maintainer scripts and installation procedure".
 DEBIAN: Final = Table(
     rows=(
         _row(

@@ -4,8 +4,6 @@
 import pytest
 
 from quorumseal.statements.shipped_list import Label
-from signer_agent.monitor.items import Location
-from signer_agent.monitor.readers import registry_url
 from tests.signer_agent.monitor.fake_world import KINDS, MonitorHarness, Page
 
 
@@ -28,12 +26,10 @@ def test_a_scoped_npm_package_on_a_private_registry_can_be_monitored(world: Moni
     world.expect("critical: The version 1.0.0 of npm:@acme/widget was not approved.")
 
 
-@pytest.mark.parametrize(
-    ("location", "url"),
-    [("npm:widget", "https://registry.npmjs.org"), ("pypi:widget", "https://pypi.org/simple")],
-)
-def test_a_location_without_a_url_means_the_public_registry(location: str, url: str) -> None:
-    assert registry_url(Location.parse(location)) == url
+@pytest.mark.parametrize("kind", ["npm", "pypi"])
+def test_a_signed_location_without_a_url_makes_the_check_incomplete(world: MonitorHarness, kind: str) -> None:
+    world.start(kind, location=f"{kind}:widget")
+    world.expect("unknown: * lacks the registry's URL.")
 
 
 def test_a_git_location_without_a_scheme_makes_the_check_incomplete(world: MonitorHarness) -> None:

@@ -16,7 +16,8 @@ from tests.harness.process_org import ProcessOrg
 pytestmark = pytest.mark.slow
 
 HASH = "a" * 64
-TARGET = '\n[targets.npm]\nproduct = "widget"\nfiles = ["*"]\nlocation = "npm:widget"\n'
+LOCATION = "npm:widget https://npm.acme.example"
+TARGET = f'\n[targets.npm]\nproduct = "widget"\nfiles = ["*"]\nlocation = "{LOCATION}"\n'
 
 
 @pytest.fixture
@@ -36,7 +37,7 @@ def people(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> CliOrg:
 
 
 def list_of(**labels: str) -> bytes:
-    return write_shipped({("npm:widget", name, HASH): Label(label) for name, label in labels.items()})
+    return write_shipped({(LOCATION, name, HASH): Label(label) for name, label in labels.items()})
 
 
 def propose(people: CliOrg, data: bytes, options: str = "") -> str:
@@ -63,13 +64,13 @@ def test_the_review_warns_of_every_shipped_list_change_that_allows_an_unapproved
         '· Acknowledge an incident (kept becomes bad): "found"',
         '· Stop allowing (kept is removed): "dropped"',
     ):
-        assert f'{line} at "npm:widget", {HASH}' in shown
+        assert f'{line} at "{LOCATION}", {HASH}' in shown
     assert ("! Change shipped.txt" in shown, '"same"' in shown, "less " in shown) == (True, False, False)
 
 
 def test_an_item_name_in_the_shipped_list_review_cannot_escape_its_quotes(people: CliOrg) -> None:
     shown = people.run("bob", propose(people, list_of(**{'1" at "npm:toy': "kept"}))).text
-    assert '"1\\" at \\"npm:toy" at "npm:widget"' in shown
+    assert f'"1\\" at \\"npm:toy" at "{LOCATION}"' in shown
 
 
 @pytest.mark.parametrize("served", [None, list_of(harmless="bad")], ids=["withheld", "replaced"])
@@ -125,7 +126,7 @@ def test_a_flood_of_kept_lines_is_counted_by_target_and_saved_in_full(people: Cl
     shown = people.run(
         "bob", propose(people, write_shipped(flood) + list_of(malware="kept", evil="bad"), "policy.toml")
     )
-    assert "! Allow without approval (kept): 1 item at npm:widget" in shown.text
+    assert f"! Allow without approval (kept): 1 item at {LOCATION}" in shown.text
     assert "! Allow without approval (kept): 1,000 items at other locations" in shown.text
     file = people.agent_factory.home("bob").directory / "shipped-changes.txt"
     lines = file.read_text().splitlines()
