@@ -11,6 +11,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.policy.fingerprints import joint_fingerprint
 from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.policy_lookup import _policy_cache
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import awaited_signers
 from signer_agent.organization.proposals import name_of
@@ -46,6 +47,10 @@ def count_reads(people: CliOrg, year: int, patch: pytest.MonkeyPatch) -> dict[st
 
     def measure(name: str, who: str, line: str) -> None:
         people.agent_factory.synced(who)  # Catching up naturally depends on what has happened since.
+
+        # A real command starts with an empty cache. Here, earlier tests would otherwise decide when the cache
+        # overflows, and so which policies the command must read again.
+        _policy_cache.clear()
         read.clear()
         people.run(who, line)
         counts[name] = len(read)
