@@ -68,7 +68,7 @@ def add_pipeline_options(parser: ArgumentParser) -> None:
         "--publisher LOCATION",
         r"(pypi|npm):(\S+) (\S+)",
         location,
-        "a pypi: or npm: package and its registry",
+        "a PyPI or npm package and its registry",
     )
 
 

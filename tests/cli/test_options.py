@@ -45,9 +45,11 @@ def looks_like_a_duration(action: Action) -> bool:
     if parsed_type(action) in (timedelta, float):
         return True
 
-    description = f"{action.dest} {action.metavar} {action.help}".lower()
-    words = "duration|timeout|deadline|interval|how long|seconds|minutes|hours|days"
-    return re.search(words, description) is not None
+    has_such_a_name = re.search(
+        "duration|timeout|deadline|interval", f"{action.dest} {action.metavar}".lower()
+    )
+    has_such_help = re.search("how long|seconds|minutes|hours|days", action.help or "")
+    return bool(has_such_a_name or has_such_help)
 
 
 @pytest.fixture(scope="module")

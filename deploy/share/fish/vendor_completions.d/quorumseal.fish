@@ -429,7 +429,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l dashboar
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l job -x -d 'the CI job'"'"'s repository (github.com/acme/widget=456789)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l gitlab -d 'the host in --job is a self-managed GitLab'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l account -x -d 'a person who may push tags (alice=583231)'
-complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l publisher -x -d 'a pypi: or npm: package and its registry ('"'"'pypi:widget https://pypi.acme.example/simple'"'"')'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l publisher -x -d 'a PyPI or npm package and its registry ('"'"'pypi:widget https://pypi.acme.example/simple'"'"')'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l address -x -d 'the address that agents connect to (default port: 7443)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l listen -x -d 'where to listen (default: --address'"'"'s port)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l metrics -x -d 'serve Prometheus metrics'
