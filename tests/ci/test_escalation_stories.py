@@ -11,7 +11,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.statements.notes import RequestNotes
 from signer_agent.signing.statements import now
 from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, need, subject
-from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, REJECT, EmergencyOrg
+from tests.harness.emergency_org import ALL, APPROVE, ESCALATE, INDEX, REJECT, EmergencyOrg
 from tests.harness.emergency_org import team as team
 from tests.harness.in_memory_org import witnessed_log
 from tests.harness.keys import key
@@ -23,7 +23,7 @@ def test_two_people_type_one_command_each_and_the_third_ratifies_with_one(team: 
     team.push()
     first = team.run("alice", ESCALATE, "yes").text
     assert "Emergency release of widget 1.0, with the files that CI requested" in first
-    assert "Publishes To index (pypi:widget). An upload cannot be undone." in first
+    assert f"Publishes To index ({INDEX.location}). An upload cannot be undone." in first
     assert "This is also your permanent, regular approval for the engineering role." in first
     assert "Emergency: widget 1.0 needs approval now. It is waiting for bob, carol, or rita." in first
     assert "NOT" not in first
@@ -151,7 +151,7 @@ def test_nobody_has_to_choose_between_two_emergencies_for_the_same_request(team:
     "warning",
     [
         pytest.param(
-            "NOT be published to index (pypi:widget) until it is ratified by",
+            f"NOT be published to index ({INDEX.location}) until it is ratified by",
             marks=pytest.mark.policy(target={"break_glass": None}),
         ),
         pytest.param(
@@ -326,7 +326,7 @@ def test_three_people_who_run_revoke_revoke_the_release_and_each_can_confirm_it(
 def test_an_emergency_that_lacks_a_targets_file_says_that_it_will_not_go_there(team: EmergencyOrg) -> None:
     team.build(GOOD, "other.zip")
     text = team.run("alice", f"{ESCALATE} other.zip", "yes").text
-    assert "NOT be published to index (pypi:widget), because the release lacks a file" in text
+    assert f"NOT be published to index ({INDEX.location}), because the release lacks a file" in text
     assert team.summary() == ["break-glass alice open"]
 
 

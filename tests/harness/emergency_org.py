@@ -33,7 +33,7 @@ INDEX: Final = Target(
     product="widget",
     files=(ARTIFACT,),
     publisher="pub",
-    location="pypi:widget",
+    location="pypi:widget https://pypi.acme.example/simple",
     break_glass=True,
 )
 _THREE: Final = (need("engineering"), need("release"), need("security"))

@@ -10,7 +10,11 @@ from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import key
 
 PYPI: Final = Target(
-    name="widget-pypi", product="widget", files=(ARTIFACT,), location="pypi:widget", publisher="pub"
+    name="widget-pypi",
+    product="widget",
+    files=(ARTIFACT,),
+    location="pypi:widget https://pypi.acme.example/simple",
+    publisher="pub",
 )
 
 

@@ -74,7 +74,12 @@ OTHER_SETTINGS: dict[str, list[Any]] = {
     "accounts": [(replace(ACCOUNT, number="1"),), (ACCOUNT, replace(ACCOUNT, name="bob", number="1"))],
     "targets": [
         (replace(TARGET, **change),)
-        for change in ({"break_glass": None}, {"manual": True}, {"location": "pypi:other"}, {"files": ("*",)})
+        for change in (
+            {"break_glass": None},
+            {"manual": True},
+            {"location": "pypi:other https://pypi.acme.example/simple"},
+            {"files": ("*",)},
+        )
     ],
     "status_url": ["https://mallory.example/status.json"],
     "shipped": [DIGEST],

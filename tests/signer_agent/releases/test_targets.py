@@ -21,7 +21,7 @@ PRODUCTION = replace(PYPI, name="production", location=None, manual=True, break_
 MONITORED = replace(PYPI, name="mirror", publisher=None)
 PROMPT = (
     'Once approved, widget 1.0 will be published to production after "quorumseal publish" and '
-    "widget-pypi (pypi:widget)."
+    "widget-pypi (pypi:widget https://pypi.acme.example/simple)."
 )
 FINDING = 'The publisher "pub" has not confirmed the rejection, hold, revocation, or policy of'
 REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
@@ -44,7 +44,7 @@ def test_the_json_output_lists_the_targets(people: CliOrg, command: str) -> None
     targets = people.run("alice", f"{command} --json").json["targets"]
     assert [(target["name"], target["location"]) for target in targets] == [
         ("production", None),
-        ("widget-pypi", "pypi:widget"),
+        ("widget-pypi", "pypi:widget https://pypi.acme.example/simple"),
     ]
 
 

@@ -419,7 +419,7 @@ def test_the_page_names_the_targets_of_the_signed_policy(
     if unknown:
         assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
         return
-    prompt = "will be published to widget-pypi (pypi:widget)"
+    prompt = "will be published to widget-pypi (pypi:widget https://pypi.acme.example/simple)"
     assert prompt in phone.words.lower()
     assert ("gadget" in phone.words, "mirror" in phone.words) == (False, False)
     phone.tap("Approve anyway…", "Warnings that you accept")
