@@ -81,7 +81,7 @@ def _verify_with_bundle(
             bundle=source,
             release=replace(release, artifacts=(artifact,)),
             trust_context=context,
-            revocations_known_until=context.revocations_until(at),
+            revocations_known_until=context.revocations_until(release.commit.entry.digest, at),
             has_dangerous_root=has_dangerous_root(release, data, context),
         )
         require(options.allow_demo or not verified.is_demo, "release.demo")

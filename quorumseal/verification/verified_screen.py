@@ -15,7 +15,6 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, distance_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from quorumseal.verification.result import VerificationResult
-from quorumseal.verification.trust_context import TrustContext
 from quorumseal.verification.verify import describe_paths
 
 
@@ -76,18 +75,22 @@ def draw_trust_updates(screen: Screen, results: Sequence[VerificationResult]) ->
         screen.command(f"To update your trust file, {source}run:", command)
 
 
-def revocations_line(context: TrustContext, *, at: datetime) -> tuple[Severity, str]:
+def revocations_line(verified: VerificationResult, *, at: datetime) -> tuple[Severity, str]:
     """Return the severity and text of the line that says up to what time revocations are known.
 
     The time shown comes from the log entry that witnesses cosigned, not from the later time at which the
     coordinator signed the status file. A status file that is not fresh is reported as inconclusive,
     because anyone can replay an old status file.
     """
-    status, organization = context.status, context.trust.organization
-    until = context.revocations_until(at)
+    context = verified.trust_context
+    status = context.status
+    organization = context.trust.organization
+    until = verified.revocations_known_until
+
     next_step = f"To check, download {organization}'s latest status.json and specify it with --status."
     if status is None or until is None:
         return Severity.UNKNOWN, f"It is unknown whether this release has been revoked. {next_step}"
+
     when = f"{time_text(until)} ({distance_text(until, at=at)})"
     try:
         check_fresh(status, context.trust, at=at)

@@ -275,17 +275,19 @@ class _Attack:
             gains.append("a delivery")
         if not coordinator.publish():
             return gains
-        as_of = self._verify()
+
+        answer = consumers.verify(organization, self.version, "--trust new-trust.json --json")
+        is_verified = answer.exit == 0
         if self._stop.follows_release:
             # The host may sign with a status file from before the stop, so the guarantee does not cover it.
-            return gains + ["a later status file"] * bool(as_of and as_of >= reported_at)
-        gains += ["a bundle"] * bool(as_of)
-        return gains + ["a signature"] * (signing_host.ask_to_sign(organization, version).exit == 0)
+            known_until = answer.json["revocations_known_until"] if is_verified else None
+            if known_until and datetime.fromisoformat(known_until) >= reported_at:
+                gains.append("a later status file")
+            return gains
 
-    def _verify(self) -> datetime | None:
-        """Verify the release as a user who has the current policy, and return the status file's date."""
-        answer = consumers.verify(self._organization, self.version, "--trust new-trust.json --json")
-        return None if answer.exit else datetime.fromisoformat(answer.json["revocations_known_until"])
+        if is_verified:
+            gains.append("a bundle")
+        return gains + ["a signature"] * (signing_host.ask_to_sign(organization, version).exit == 0)
 
 
 def confirm_all_stops(organization: RecoveryScenario) -> None:

@@ -76,6 +76,19 @@ func TestAStatusThatIsNotFreshDoesNotReassure(t *testing.T) {
 	}
 }
 
+func TestAStatusThatDoesNotListTheReleaseDoesNotReassure(t *testing.T) {
+	const wanted = "? It is unknown whether this release has been revoked. To check, download acme's latest status.json"
+	for _, name := range []string{"V3-commit-is-as-old-as-status-entry", "V3-commit-is-later-than-status-entry"} {
+		enter(t, name)
+		for _, answer := range []string{unwrapped(t, screenOf(t)), screenOf(t, "--json")} {
+			reassures := strings.Contains(answer, "Not revoked") || strings.Contains(answer, "not_revoked_up_to")
+			if reassures || !strings.Contains(answer, wanted) {
+				t.Errorf("%s: wanted %q in\n%s", name, wanted, answer)
+			}
+		}
+	}
+}
+
 func TestAFreshStatusVouchesForNoTimeAfterNow(t *testing.T) {
 	enter(t, "S2-required-statuss-entry-is-five-minutes-ahead")
 	if answer := screenOf(t, "--json"); !strings.Contains(answer, `"not_revoked_up_to":"2027-01-04T09:00:00Z"`) {
