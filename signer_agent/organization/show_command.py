@@ -49,6 +49,11 @@ ABOUT = "Show the current policy, its verification code, and any pending proposa
 _TRUST_HELP = (
     "write a trust file and its saved status for your users (without FILE: print only the trust file)"
 )
+_STATUS_IS_OPTIONAL = (
+    "This trust file does not require a recent status.json. If you withdraw a release, it still verifies for"
+    " users who do not get the new status.json. To require a recent one, set status_url in the policy, and"
+    " write the trust file again."
+)
 
 
 class Options(AgentOptions):
@@ -93,7 +98,16 @@ def _issue_trust(agent: Agent, path: str, *, as_json: bool) -> None:
     trust = _current_trust(agent)
     if path == "-":
         sys.stdout.write(trust_text(trust))
-        return
+    else:
+        _write_trust(agent, trust, path, as_json=as_json)
+
+    if not trust.requires_status:
+        # This goes to standard error, because standard output may be the trust file.
+        sys.stdout.flush()
+        agent.warn(_STATUS_IS_OPTIONAL, Severity.FACT)
+
+
+def _write_trust(agent: Agent, trust: TrustFile, path: str, *, as_json: bool) -> None:
     published, status = fetch_published(agent, None)
     require(trust.oldest_policy in status.policy.lineage, "coordinator.response")
     files = {saved_status_path(path): published.status, path: trust_text(trust).encode()}
