@@ -55,6 +55,18 @@ products = {products}
 quorum = {{ engineering = 1, security = 1 }}
 requester_counts = true
 veto = ["everyone"]
+
+[[rule]]
+action = "hold"
+products = {products}
+quorum = {{ everyone = 2 }}
+requester_counts = true
+
+[[rule]]
+action = "revoke"
+products = {products}
+quorum = {{ engineering = 1, security = 1 }}
+requester_counts = true
 """
 _HOLDERS: Final = "alice", "dan", "erin"
 _OPERATOR: Final = "operator"
