@@ -20,6 +20,7 @@ JOBS: Final = "jobs"
 MIN_PEOPLE_IN_LARGE_TEAM: Final = 5
 MAX_DEFAULT_ADMINISTRATORS: Final = 7
 """Every bundle and status file contains all roots of trust with their signatures, so roots must be small."""
+_SECURITY: Final = "security"
 _ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset()),)
 
 
@@ -119,7 +120,7 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         replace(
             temporary,
             action=Action.BREAK_GLASS,
-            quorum=quorum[:2] if is_large else _ANY_TWO,
+            quorum=_suggest_emergency_quorum(quorum) if is_large else _ANY_TWO,
             veto=frozenset({EVERYONE}),
         ),
         replace(temporary, action=Action.HOLD),
@@ -132,3 +133,9 @@ def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequireme
     filled = set(fill_seats(wanted, people).values())
     quorum = tuple(requirement for requirement in wanted if requirement.role in filled)
     return quorum if len(quorum) > 1 else _ANY_TWO
+
+
+def _suggest_emergency_quorum(release_quorum: Sequence[RoleRequirement]) -> tuple[RoleRequirement, ...]:
+    """Keep two roles of the release quorum: ``security`` if it is among them, and then the first by name."""
+    security_first = sorted(release_quorum, key=lambda requirement: requirement.role != _SECURITY)
+    return tuple(requirement for requirement in release_quorum if requirement in security_first[:2])

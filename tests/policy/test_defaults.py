@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
-from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.messages.formatting import quorum_text
 from quorumseal.messages.policy_summary import describe_policy
 from quorumseal.messages.policy_warnings import notice_texts
@@ -56,6 +56,21 @@ def test_default_quorums_can_be_met_for_each_team_whoever_the_requester_is(
     assert (policy.rules[0].requester_counts, first.quorum[0].threshold) == (requester_counts, root)
     assert (policy.log.threshold, policy.rules[1].veto) == (1, frozenset())
     assert not any("too few" in text.lower() for text in notice_texts(find_warnings(first, policy, at=START)))
+
+
+@pytest.mark.parametrize(
+    ("roles", "expected"),
+    [
+        ("engineering engineering release release security", "1 approval each from engineering and security"),
+        ("security support support testing testing", "1 approval each from security and support"),
+        ("security security security security security", ANY_TWO),
+    ],
+)
+def test_the_default_emergency_quorum_includes_security(roles: str, expected: str) -> None:
+    _, policy = founded(suggested(roles))
+    emergency = policy.find_rule(Action.BREAK_GLASS, "widget")
+    assert emergency is not None
+    assert quorum_text(emergency.quorum) == expected
 
 
 def test_a_policy_with_only_one_person_is_refused() -> None:
