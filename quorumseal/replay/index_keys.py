@@ -71,9 +71,9 @@ def carried_block(key_id: str) -> str:
     return f"carried block {key_id}"
 
 
-def failures(key_id: str) -> str:
-    """Return the key for the abort entries of the requests that were signed with ``key_id``."""
-    return f"failures {key_id}"
+def failures(key_id: str, action: str) -> str:
+    """Return the key for the abort entries of the requests for ``action`` that ``key_id`` signed."""
+    return f"failures {key_id} {action}"
 
 
 def released(product: str, version: str | None = None) -> str:

@@ -384,7 +384,7 @@ def _stage_final_entry(state: LogState, logged: StoredEntry, history: LogHistory
     request = ceremony.request
     product, labels = request.product, [index_keys.ceremony(request.digest)]
     if entry.type is EntryType.ABORT:
-        labels.append(index_keys.failures(ceremony.request_key.id))
+        labels.append(index_keys.failures(ceremony.request_key.id, request.action))
         if end_reason_of(entry) is EndReason.EXPIRED:
             labels.append(index_keys.EXPIRIES)
     else:

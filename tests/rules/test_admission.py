@@ -152,6 +152,37 @@ def test_repeatedly_requesting_and_canceling_hits_a_daily_limit_per_requester(
     assert asks(org, version="2") == OK
 
 
+def org_ready_for(action: str) -> InMemoryOrg:
+    """Return an organization in which the action can be requested for the versions 3 and 4."""
+    org = InMemoryOrg()
+    if action != "break-glass":
+        org.release(version="3")
+        org.release(version="4")
+    return org
+
+
+@pytest.mark.parametrize("action", ["break-glass", "hold", "revoke"])
+def test_each_action_has_its_own_limit_on_failures(monkeypatch: pytest.MonkeyPatch, action: str) -> None:
+    monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 1)
+    org = org_ready_for(action)
+    org.reject(org.submit_request("dan"), "dan")
+    assert asks(org, "dan", version="2") == "request.quota failed_requests"
+
+    org.reject(org.submit_request("dan", action, version="3"), "dan")
+    assert asks(org, "dan", action, version="4") == "request.quota failed_requests"
+
+
+@pytest.mark.parametrize("action", ["break-glass", "hold", "revoke"])
+def test_each_action_has_its_own_limit_on_open_requests(monkeypatch: pytest.MonkeyPatch, action: str) -> None:
+    monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 1)
+    org = org_ready_for(action)
+    org.submit_request("dan")
+    assert asks(org, "dan", version="2") == "request.quota open_requests"
+
+    assert asks(org, "dan", action, version="3") == OK
+    assert asks(org, "dan", action, version="4") == "request.quota open_requests"
+
+
 def test_new_release_requests_are_refused_while_too_many_commits_are_unwitnessed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
