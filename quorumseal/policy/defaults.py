@@ -92,7 +92,7 @@ def members_by_role(roles_of: Mapping[str, Set[str]]) -> dict[str, list[str]]:
 
 
 def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]]) -> tuple[Rule, ...]:
-    quorum = _suggest_quorum(people)
+    quorum = _suggest_quorum(people, list(members_by_role(people)))
     base = Rule(
         action=Action.REVOKE,
         products=products,
@@ -120,22 +120,25 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         replace(
             temporary,
             action=Action.BREAK_GLASS,
-            quorum=_suggest_emergency_quorum(quorum) if is_large else _ANY_TWO,
+            quorum=_suggest_emergency_quorum(people) if is_large else _ANY_TWO,
             veto=frozenset({EVERYONE}),
         ),
         replace(temporary, action=Action.HOLD),
     )
 
 
-def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequirement, ...]:
+def _suggest_quorum(
+    people: Mapping[str, frozenset[str]], roles: Sequence[str]
+) -> tuple[RoleRequirement, ...]:
     """Require one approval from each role that a different person can fill, or otherwise any two people."""
-    wanted = [RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)]
+    wanted = [RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in roles]
     filled = set(fill_seats(wanted, people).values())
     quorum = tuple(requirement for requirement in wanted if requirement.role in filled)
     return quorum if len(quorum) > 1 else _ANY_TWO
 
 
-def _suggest_emergency_quorum(release_quorum: Sequence[RoleRequirement]) -> tuple[RoleRequirement, ...]:
-    """Keep two roles of the release quorum: ``security`` if it is among them, and then the first by name."""
-    security_first = sorted(release_quorum, key=lambda requirement: requirement.role != _SECURITY)
-    return tuple(requirement for requirement in release_quorum if requirement in security_first[:2])
+def _suggest_emergency_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequirement, ...]:
+    """Require two roles: ``security`` if there is such a role, and then the first by name."""
+    security_first = sorted(members_by_role(people), key=lambda role: role != _SECURITY)
+    quorum = _suggest_quorum(people, security_first)[:2]
+    return tuple(sorted(quorum, key=lambda requirement: requirement.role))

@@ -62,6 +62,7 @@ def test_default_quorums_can_be_met_for_each_team_whoever_the_requester_is(
     ("roles", "expected"),
     [
         ("engineering engineering release release security", "1 approval each from engineering and security"),
+        ("a a b b c+security", "1 approval each from a and security"),
         ("security support support testing testing", "1 approval each from security and support"),
         ("security security security security security", ANY_TWO),
     ],

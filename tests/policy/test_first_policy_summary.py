@@ -122,7 +122,7 @@ def test_the_summary_for_twelve_people_names_everyone_and_their_own_defaults_in_
     rows, root = dict(summary(proposal)), proposal.root
     assert rows["People"].startswith("alice, person2, person5, person8 (engineering); person0, person3,")
     assert "not counting the requester" in rows["Releases"]
-    assert "needs 1 approval each from engineering and release." in rows["Break-glass"]
+    assert "needs 1 approval each from engineering and security." in rows["Break-glass"]
     assert rows["Withdrawal"].endswith("1 approval each from engineering, release, and security.")
     assert root is not None
     assert (
