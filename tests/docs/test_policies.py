@@ -28,7 +28,7 @@ def read_policies(path: Path) -> list[str]:
 
 def collect_policies() -> dict[str, str]:
     """Return the demo's policy and every complete policy in the documentation, by their location."""
-    policies = {"demo": story._POLICY.format(products='["widget"]')}  # noqa: SLF001
+    policies = {"demo": story._POLICY.format(products='["widget"]')}
     for path in sorted([README, *DOCS.rglob("*.md"), *DOCS.rglob("*.toml")]):
         for number, policy in enumerate(read_policies(path), start=1):
             policies[f"{path.relative_to(DOCS.parent)}:{number}"] = policy
