@@ -16,6 +16,7 @@ from itertools import product
 from typing import Final
 
 from quorumseal.errors import ExitCode
+from tests.harness.process_org import CommandResult
 from tests.recovery import consumers, deliveries, events, signing_host
 from tests.recovery.hostile_coordinator import HostileCoordinator, compromising
 from tests.recovery.invariants import Invariant
@@ -257,7 +258,8 @@ class _Attack:
         for witness in (agent for agent in informed if agent in self._witnesses):
             organization.attempt(witness, "agent run --once")
         Invariant.VETOES_APPLY_TO_VERSIONS.check(
-            not (coordinator.publish() and self._verify()), f"Version {self.version} verifies after its veto."
+            not (coordinator.publish() and self._verify().exit == 0),
+            f"Version {self.version} verifies after its veto.",
         )
         coordinator.serve("without the stop")
 
@@ -276,7 +278,7 @@ class _Attack:
         if not coordinator.publish():
             return gains
 
-        answer = consumers.verify(organization, self.version, "--trust new-trust.json --json")
+        answer = self._verify()
         is_verified = answer.exit == 0
         if self._stop.follows_release:
             # The host may sign with a status file from before the stop, so the guarantee does not cover it.
@@ -288,6 +290,10 @@ class _Attack:
         if is_verified:
             gains.append("a bundle")
         return gains + ["a signature"] * (signing_host.ask_to_sign(organization, version).exit == 0)
+
+    def _verify(self) -> CommandResult:
+        """Verify the release as a user who has the current policy."""
+        return consumers.verify(self._organization, self.version, "--trust new-trust.json --json")
 
 
 def confirm_all_stops(organization: RecoveryScenario) -> None:
