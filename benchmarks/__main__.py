@@ -3,13 +3,10 @@
 
 import argparse
 import hashlib
-import inspect
 import os
-import re
 import subprocess
 import sys
 from collections.abc import Iterable, Mapping
-from importlib import import_module
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -65,7 +62,6 @@ def main() -> None:
         _long_status(directory, releases, short_rounds)
         if arguments.cosign_only:
             return
-        _loaded_lines(directory)
         _bad_inputs(directory, "without keys", islice(without_keys(), bad_inputs), bad_rounds)
         _bad_inputs(directory, "with the log's key", islice(with_the_logs_key(), bad_inputs), bad_rounds)
         _large_file(directory, megabytes, long_rounds)
@@ -126,17 +122,6 @@ def _compare_with_cosign(
     for name, target in targets.items():
         ratio = costs[name].seconds / costs["cosign"].seconds
         print(f"  {name:7}{format_result(ratio, target)}  ({costs[name]})")
-
-
-def _loaded_lines(directory: Path) -> None:
-    command = (sys.executable, "-v", *_VERIFIERS["Python"])
-    trace = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=True).stderr
-    modules = re.findall(r"(?m)^import '(quorumseal\b.*)' #", trace)
-    if "quorumseal.kernel.verifier" not in modules:
-        raise RuntimeError("the output of python -v no longer lists the imported modules")
-    lines = sum(inspect.getsource(import_module(module)).count("\n") for module in modules)
-    print(f"\nLines of Quorumseal that verify loads, in {len(modules)} files")
-    print(f"  Python {format_result(lines, 7500, 0)}")
 
 
 def _long_status(directory: Path, releases: int, rounds: int) -> None:

@@ -47,7 +47,8 @@ def run(options: Options) -> int:
         ceremony = context.choose_group(options.release, options.request)[0]
         context.check_open(ceremony)
         settings = require_settings(context.agent.state.policy)
-        deadline = ceremony.deadline + (options.deadline or settings.deadline)
+        added = settings.deadline if options.deadline is None else options.deadline
+        deadline = ceremony.deadline + added
         until = context.record(options.release).verdict.ratify_by
         if options.deadline is None:
             limits = (
