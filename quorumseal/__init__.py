@@ -19,9 +19,10 @@ if sys.version_info < (3, 11):  # noqa: UP036 - pip checks the version, but a ch
 
     python = shlex.quote(sys.executable)
     source = shlex.quote(__path__[0].rpartition("quorumseal")[0])
+    # The command leaves the current directory, in which Python would find a downloaded pip.py.
     sys.stderr.write(
         "Quorumseal needs Python 3.11 or later, and this command installs both:\n"
-        f"  {python} -m pip install uv && {python} -m uv tool install --python '>=3.11' {source}\n"
+        f"  (cd / && {python} -m pip install uv && {python} -m uv tool install --python '>=3.11' {source})\n"
     )
     sys.exit(2)
 

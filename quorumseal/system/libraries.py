@@ -86,7 +86,8 @@ def install_command(*arguments: str) -> str:
     if uv := which("uv", path=os.pathsep.join(_list_program_directories())):
         # Without --directory, a downloaded uv.toml in the current directory could choose the package index.
         return f"{shell_quote(uv)} pip install --directory / --python {python} {quoted_arguments}"
-    return f"{python} -P -m ensurepip && {with_pip}"
+    # ensurepip starts another Python, to which it passes on -I but not -P.
+    return f"{python} -I -m ensurepip && {with_pip}"
 
 
 def _list_program_directories() -> list[str]:

@@ -89,6 +89,15 @@ def test_the_script_uses_pip_if_uv_cannot_be_installed(computer: NewComputer) ->
     assert find_installer(computer) == "pip"
 
 
+def test_the_script_ignores_settings_for_uv_among_the_downloads(computer: NewComputer) -> None:
+    (computer.source.parent / "uv.toml").write_text('[pip]\ntarget = "planted"\n')
+
+    computer.run("scripts/environment verifier")
+
+    assert list(computer.home.rglob("planted")) == []
+    assert "✓ Verified" in computer.run(f".venv/bin/{VERIFY_EXAMPLE}")
+
+
 def test_running_the_source_without_libraries_gives_a_command_that_works(computer: NewComputer) -> None:
     _, command = computer.run("python3 -m quorumseal try", exit_code=2).splitlines()
 

@@ -94,7 +94,7 @@ def test_without_pip_the_command_uses_uv_but_not_one_from_the_current_directory(
     monkeypatch.setattr(sys, "prefix", "/example")
 
     monkeypatch.setenv("PATH", ".")
-    assert libraries.install_command("segno").startswith("/example/python -P -m ensurepip && ")
+    assert libraries.install_command("segno").startswith("/example/python -I -m ensurepip && ")
 
     monkeypatch.setenv("PATH", str(tmp_path))
     assert libraries.install_command("segno").endswith(
