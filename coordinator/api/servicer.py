@@ -98,7 +98,11 @@ def read_record(
     ceremonies = ceremonies_of(transaction, product, version)
     require(bool(ceremonies), "release.unknown", release=f"{product}@{version}")
     record = make_record(
-        ceremonies, state, transaction, transaction.attachments(digests_to_read(ceremonies)), at=at
+        ceremonies,
+        state,
+        transaction,
+        transaction.attachments(digests_to_read(ceremonies, transaction)),
+        at=at,
     )
     return ParseDict(fields(record), wire.ReleaseRecord(), ignore_unknown_fields=True)
 
@@ -151,8 +155,8 @@ def take_statement(
     if state_machine.state is before:
         return statement, False  # Do not restore attachments that were erased since the first submission.
     check_attachments(statement, [*attachments.values()])
-    # Only a rejection or a key block is accepted with unreadable notes. The digests in such notes may not all
-    # refer to attachments.
+    # Only an objection or a key block is accepted with unreadable notes. The digests in such notes may not
+    # all refer to attachments.
     if not isinstance(statement_notes(statement), Unreadable):
         require(attachments_of(statement) <= attachments.keys(), "attachment.mismatch", cause="missing")
     size = sum(len(attachment.data) for attachment in attachments.values())

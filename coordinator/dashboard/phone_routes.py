@@ -111,9 +111,9 @@ def read_request(context: ServiceContext, page: str, request: str, name: str, bo
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony.request.policy).signed
         status = "open" if record.is_open else _final_status_of(ceremony, context, state, history)
+        digests = set(digests_to_read([ceremony], history) if record.is_open else _objections(ceremony))
     linked = (other for other in state.open_ceremonies.values() if escalates(other.request, ceremony.request))
     emergency = next(linked, None)
-    digests = {*(digests_to_read([ceremony]) if record.is_open else _objections(ceremony))}
     if emergency and isinstance(emergency.notes, RequestNotes) and emergency.notes.reason:
         digests.add(emergency.notes.reason)
     attachments = context.attachments(digests)

@@ -40,7 +40,7 @@ class LogSnapshot:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""
         for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
             if ceremonies := ceremonies_of(self.history, product, version):
-                attachments = self.context.attachments(digests_to_read(ceremonies))
+                attachments = self.context.attachments(digests_to_read(ceremonies, self.history))
                 yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
 
     def waiting(self) -> Iterator[ReleaseRecord]:

@@ -197,7 +197,11 @@ class ChannelDispatcher:
         with self._context.log() as (state, history):
             ceremonies = ceremonies_of(history, product, version)
             record = make_record(
-                ceremonies, state, history, self._context.attachments(digests_to_read(ceremonies)), at=now
+                ceremonies,
+                state,
+                history,
+                self._context.attachments(digests_to_read(ceremonies, history)),
+                at=now,
             )
             events = ReleaseEvents(record, ceremonies, state, history)
             notifications = list(events.draw())

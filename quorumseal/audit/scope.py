@@ -57,7 +57,7 @@ class AuditScope(ABC):
 
     def attached(self, ceremony: CeremonyState) -> AttachmentSet:
         """Return the findings and texts that are attached to a ceremony's statements."""
-        return AttachmentSet(self.attachments(digests_to_read([ceremony])))
+        return AttachmentSet(self.attachments(digests_to_read([ceremony], self.store)))
 
     def text(self, digest: str | None) -> str | None:
         """Return the text of an attachment for display. See ``AttachmentSet.text``."""
@@ -85,7 +85,11 @@ class AuditScope(ABC):
         """Build the record of a release as of ``at``."""
         ceremonies = self.ceremonies_of(product, version)
         return make_record(
-            ceremonies, self.state, self.store, self.attachments(digests_to_read(ceremonies)), at=self.at
+            ceremonies,
+            self.state,
+            self.store,
+            self.attachments(digests_to_read(ceremonies, self.store)),
+            at=self.at,
         )
 
     def policies(self) -> Iterator[LoggedPolicy]:

@@ -153,6 +153,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      *_WITNESS),
 
     # Versions.
+    ("request.quota vetoes", "This key has signed too many vetoes in 24 hours",
+     "If you did not sign them, block the key."),
     ("request.vetoes", "The request for {release} does not list the same vetoes as this copy of the log",
      "It cannot be approved, so a new request is required. To see the vetoes, run:", "show {release}"),
     ("request.already_approved", "{release} is already approved", *_SHOW),

@@ -7,6 +7,7 @@ from enum import StrEnum
 from typing import Final
 
 from quorumseal.frozen import Frozen, Hidden, replace
+from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
 from quorumseal.record.expired_request import ExpiredRequest, find_expired_request
@@ -14,16 +15,18 @@ from quorumseal.record.finding_types import DISCARDED
 from quorumseal.record.request_summary import NamedDigest, SharedFinding, record_requests
 from quorumseal.record.request_summary import RequestRecord as RequestRecord
 from quorumseal.record.severity import Severity
-from quorumseal.record.timeline import TimelineEvent, events_of
+from quorumseal.record.timeline import TimelineEvent, event_of_veto, events_of
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.discards import is_discarded
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.receipts import people_who_may_publish
+from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.rules.approval_renewal import is_from_job, is_resumable, who_can_renew
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.pending_approvers import who_could_veto
 from quorumseal.rules.release_validity import Validity, ValidityResult, validity_of
+from quorumseal.rules.termination import checked_ending, with_signed_end
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Report, Unreadable
 
@@ -132,6 +135,12 @@ class ReleaseRecord(Frozen):
         return self.verdict.state in (ReleaseState.HELD, ReleaseState.REVOKED)
 
     @property
+    def late_vetoers(self) -> tuple[str, ...]:
+        """Who vetoed a release that verifies all the same. Only a hold or a revocation can still stop it."""
+        is_approved = self.verdict.state in (ReleaseState.APPROVED, ReleaseState.NEEDS_WITNESS)
+        return self.request(self.main_request).vetoed_by if is_approved else ()
+
+    @property
     def open_requests(self) -> list[RequestRecord]:
         """The open requests as people see them. An emergency stands for its regular request too."""
         still_open = _without_duplicates(self.requests)
@@ -175,9 +184,12 @@ _RATIFIABLE: Final = (ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED, Release
 _FIXED_BY_NEW_REQUEST: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
 
 
-def digests_to_read(ceremonies: Sequence[CeremonyState]) -> frozenset[str]:
+def digests_to_read(ceremonies: Sequence[CeremonyState], history: LogHistory) -> frozenset[str]:
     """Return the digests of the reasons, findings, and incident reports that ``make_record`` needs."""
-    return frozenset(digest for ceremony in ceremonies for digest in shown_digests(ceremony) if digest)
+    digests = [digest for ceremony in ceremonies for digest in shown_digests(ceremony)]
+    for product, version in {(ceremony.request.product, ceremony.request.version) for ceremony in ceremonies}:
+        digests += [veto.reason for veto in list_vetoes(history, product, version)]
+    return frozenset(digest for digest in digests if digest)
 
 
 def make_record(
@@ -199,6 +211,8 @@ def make_record(
         at: The time at which to evaluate deadlines and validity.
     """
     attached = AttachmentSet(attachments)
+    logged = ceremonies
+    ceremonies = [with_signed_end(ceremony, state, history) for ceremony in logged]
     by_digest = {ceremony.request.digest: ceremony for ceremony in ceremonies}
     validities = {
         ceremony.request.digest: validity_of(ceremony, state, history, at=at)
@@ -215,8 +229,6 @@ def make_record(
         findings = (SharedFinding(finding=DISCARDED, signed_by=()), *findings)
         verdict = replace(verdict, critical_count=verdict.critical_count + 1)
     requests = tuple(_with_ratification_deadline(request, verdict) for request in requests)
-    timelines = (events_of(by_digest[request.digest], request.noun, attached) for request in requests)
-    events = (event for timeline in timelines for event in timeline)
     evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
     deliveries = tuple(_record_deliveries(ceremony_state, state, history, at))
     return ReleaseRecord(
@@ -227,7 +239,7 @@ def make_record(
         main_request=main.digest,
         requests=requests,
         findings=findings,
-        timeline=tuple(sorted(events, key=lambda event: event.at)),
+        timeline=_make_timeline(logged, requests, state, history, attached),
         files=main.files,
         evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),
         witnesses=tuple(sorted(ceremony_state.witnessed)),
@@ -240,6 +252,25 @@ def make_record(
         deliveries=deliveries,
         expired_request=find_expired_request(main, ceremonies, state, at=at),
     )
+
+
+def _make_timeline(
+    ceremonies: Sequence[CeremonyState],
+    requests: Sequence[RequestRecord],
+    state: LogState,
+    history: LogHistory,
+    attached: AttachmentSet,
+) -> tuple[TimelineEvent, ...]:
+    # A veto comes first, because it has the same time as the endings that it causes. A veto in the form of a
+    # rejection is among the events of its request instead.
+    first_request = ceremonies[0].request
+    vetoes = list_vetoes(history, first_request.product, first_request.version)
+    events = [event_of_veto(veto, attached) for veto in vetoes if veto.stored.entry.type is EntryType.NOTE]
+
+    for ceremony, request in zip(ceremonies, requests, strict=True):
+        checked = replace(ceremony, ending=checked_ending(ceremony, state, history))
+        events += events_of(checked, request.noun, attached)
+    return tuple(sorted(events, key=lambda event: event.at))
 
 
 def _without_duplicates(requests: Sequence[RequestRecord]) -> list[RequestRecord]:
@@ -368,7 +399,9 @@ def _follow_up_steps(
             reporters = _people_with_usable_keys(involved, state)
             yield NextStep(reporters, PendingAction.REPORT, ceremony.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
-    if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
+    is_vetoed = any(request.vetoed_by for request in requests if request.digest == main.request.digest)
+    is_requested = any(request.is_open and request.action is Action.RELEASE for request in requests)
+    if rule and not is_vetoed and not is_requested:
         requesters = _people_with_usable_keys(
             (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
         )

@@ -9,7 +9,7 @@ from functools import cache
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Approval, Decision
+from quorumseal.kernel.statements import Approval, Decision, Request
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
@@ -18,7 +18,7 @@ from quorumseal.replay.ceremony_state import CeremonyState, EndReason
 from quorumseal.replay.escalation import find_partner
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.vetoes import rejecters_of
+from quorumseal.replay.vetoes import list_vetoes, omitted_vetoes, rejecters_of, veto_applies
 from quorumseal.rules.deadlines import commit_cutoff, commits_at
 from quorumseal.rules.delivery import predict_emergency
 from quorumseal.rules.pending_approvers import invited_approvers, tally_of
@@ -112,6 +112,10 @@ class RequestRecord(Frozen):
     is_interrupted: bool
     """Whether the request was ended by a policy change."""
     ended_by: tuple[str, ...]
+    vetoed_by: Hidden[tuple[str, ...]]
+    """The people whose vetoes this request omits. If it was approved, their vetoes came afterward."""
+    overrides: Hidden[tuple[str, ...]]
+    """The people whose vetoes this request lists, so that its approvers were shown them."""
     roles: tuple[RoleRecord, ...]
     findings: Hidden[tuple[SharedFinding, ...]]
     """The findings from all requests for the same files, so that a new request cannot erase a warning."""
@@ -198,6 +202,7 @@ def record_requests(
             tally, invited = count(ceremony, ceremony.policy, void), {}
         is_open_emergency = end_reason is None and request.action is Action.BREAK_GLASS
         partner = find_partner(ceremony_state, ceremonies) if request.action is Action.BREAK_GLASS else None
+        vetoed_by, overrides = _sort_vetoers(request, history)
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
@@ -223,10 +228,20 @@ def record_requests(
             veto_deadline=None if end_reason else commits_at(ceremony_state, state),
             end_reason=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
-            ended_by=_find_who_ended(ceremony_state, tally, end_reason),
+            ended_by=_find_who_ended(ceremony_state, tally, end_reason, vetoed_by),
+            vetoed_by=vetoed_by,
+            overrides=overrides,
             roles=_record_roles(ceremony_state, tally, invited, attached, void),
             findings=findings[_subject_of(ceremony_state)],
         )
+
+
+def _sort_vetoers(request: Request, history: LogHistory) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the signers of the vetoes that a request omits, and the signers of those that it lists."""
+    omitted = {veto.digest: veto.signer for veto in omitted_vetoes(request, history)}
+    vetoes = list_vetoes(history, request.product, request.version)
+    listed = {veto.signer for veto in vetoes if veto_applies(veto, request) and veto.digest not in omitted}
+    return tuple(sorted(set(omitted.values()))), tuple(sorted(listed))
 
 
 def _ratifies(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:
@@ -261,13 +276,12 @@ def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tu
     return tuple(SharedFinding(finding=finding, signed_by=tuple(signers[finding])) for finding in by_severity)
 
 
-def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason | None) -> tuple[str, ...]:
-    """Return the signers who rejected or canceled a request.
-
-    The end reason is only reported by the coordinator, so a person is named only if they signed a decision.
-    """
+def _find_who_ended(
+    ceremony: CeremonyState, tally: Tally, end_reason: EndReason | None, vetoed_by: Sequence[str]
+) -> tuple[str, ...]:
+    """Return the signers who vetoed, rejected, or canceled a request."""
     if end_reason is EndReason.REJECTED:
-        return tuple(sorted(ceremony.vetoed_by or rejecters_of(ceremony.ceremony)))
+        return tuple(sorted(ceremony.vetoed_by or vetoed_by or rejecters_of(ceremony.ceremony)))
     return tuple(sorted({*tally.canceled_by, *tally.vetoed_by})) if end_reason is EndReason.CANCELED else ()
 
 

@@ -27,8 +27,15 @@ from quorumseal.replay.cosignatures import open_cosignature
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.policy_lookup import policy_with_digest
 from quorumseal.replay.statement_checks import read_declaration
-from quorumseal.replay.vetoes import is_veto, rejecters_of
-from quorumseal.statements.notes import Extension, RequestDeclaration, RequestNotes, Unreadable, request_notes
+from quorumseal.replay.vetoes import LoggedVeto, is_veto, rejecters_of
+from quorumseal.statements.notes import (
+    Extension,
+    RequestDeclaration,
+    RequestNotes,
+    Unreadable,
+    Veto,
+    request_notes,
+)
 
 _Declaration = TypeVar("_Declaration", bound=RequestDeclaration)
 
@@ -45,6 +52,8 @@ class EndReason(StrEnum):
     """A required key was blocked, the policy changed, or the quota of break-glass releases was used up."""
     NO_ROOM = "no_room"
     """The status file no longer has room for the request's outcome."""
+    UNEXPLAINED = "unexplained"
+    """The abort entry claims a rejection, a cancellation, or an expiry that the log does not support."""
 
 
 class LoggedDeclaration(Frozen):
@@ -121,7 +130,7 @@ class CeremonyState(Frozen, kw_only=True):
     @property
     def is_interrupted(self) -> bool:
         """Whether a new policy ended the ceremony. In all other cases, a commit or abort entry ends it."""
-        return self.ending is not None and self.chain[-1].entry.type is EntryType.STATEMENT
+        return self.ending is EndReason.VOID and self.chain[-1].entry.type is EntryType.STATEMENT
 
     @property
     def has_rejection(self) -> bool:
@@ -130,7 +139,7 @@ class CeremonyState(Frozen, kw_only=True):
 
     @property
     def vetoed_by(self) -> set[str]:
-        """The signers who vetoed the request. Unlike the kernel's tally, this leaves out cancellations."""
+        """The signers who rejected this request in a veto role. ``omitted_vetoes`` also finds a ``Veto``."""
         return {signed.decision.signer for signed in self.decisions if is_veto(signed, self.ceremony)}
 
     @property
@@ -160,7 +169,7 @@ class CeremonyState(Frozen, kw_only=True):
         return [logged.declaration for logged in self.declared if isinstance(logged.declaration, kind)]
 
 
-def release_name(request: Request) -> str:
+def release_name(request: Request | Veto | LoggedVeto) -> str:
     """Return a request's release as it is written on the command line: ``product@version``."""
     return f"{request.product}@{request.version}"
 
@@ -210,7 +219,7 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
             return replace(ceremony_state, witnessed=witnessed)
         case EntryType.NOTE:
             declaration = read_declaration(read_body(entry, Envelope).payload)
-            # Key blocks are never indexed under a ceremony.
+            # Key blocks and vetoes are never indexed under a ceremony.
             assert isinstance(declaration, RequestDeclaration)  # noqa: S101
             logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
             return replace(ceremony_state, declared=(*ceremony_state.declared, logged_declaration))

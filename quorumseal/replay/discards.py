@@ -30,6 +30,7 @@ from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.seals import is_effective
 from quorumseal.replay.statement_checks import read_statement
+from quorumseal.replay.vetoes import read_veto
 from quorumseal.statements.policy_settings import discarded_of
 
 
@@ -91,6 +92,16 @@ def _describe(stored: StoredEntry, discarded: History) -> Iterator[Loss]:
         for release in sorted(discarded_of(LoggedPolicy.of(stored).policy)):
             yield Loss(kind="warning", release=release)
         return
+    if entry.type is EntryType.NOTE and _is_stop(stored, store):
+        veto = read_veto(stored, store)
+        yield Loss(
+            kind="rejection",
+            release=release_name(veto),
+            signer=veto.signer,
+            rejection=read_body(entry, Envelope),
+            is_confirmed=discarded.state.is_confirmed(stored),
+        )
+        return
     if entry.type is EntryType.COMMIT:
         loss = Loss(kind="outcome", action=approved_request(store, stored).action)
     elif entry.type is EntryType.STATEMENT and isinstance(
@@ -104,6 +115,11 @@ def _describe(stored: StoredEntry, discarded: History) -> Iterator[Loss]:
     is_release = loss.action is not None and loss.action.releases
     is_confirmed = ceremony.is_witnessed if is_release else discarded.state.is_confirmed(stored)
     yield replace(loss, release=release_name(ceremony.request), is_confirmed=is_confirmed)
+
+
+def _is_stop(stored: StoredEntry, history: LogHistory) -> bool:
+    newest_stop = history.find(index_keys.STOPS, newest=1, before=stored.position + 1)
+    return any(stop.position == stored.position for stop in newest_stop)
 
 
 def is_discarded(history: LogHistory, product: str, version: str) -> bool:

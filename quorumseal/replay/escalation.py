@@ -20,7 +20,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.tally import count
 from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, requester_keys
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.replay.vetoes import lists_vetoes, rejecters_of
+from quorumseal.replay.vetoes import rejecters_of
 
 
 def has_link(request: Request) -> bool:
@@ -66,15 +66,13 @@ def find_partner(emergency: CeremonyState, ceremonies: Sequence[CeremonyState]) 
 
 
 def is_called_off(request: Request, history: LogHistory, distrusted: Set[str]) -> bool:
-    """Return whether a request is an emergency that must not take effect, or has an invalid link.
+    """Return whether a request is an emergency whose regular request was stopped, or has an invalid link.
 
     Args:
         request: Any request.
         history: The entries of the log.
         distrusted: The IDs of the keys that are blocked or revoked.
     """
-    if request.action is Action.BREAK_GLASS and not lists_vetoes(request, history):
-        return True
     if not (regulars := _find_regulars(request, history)):
         return has_link(request)
     tallies = (count(ceremony.ceremony, ceremony.policy) for ceremony in regulars)

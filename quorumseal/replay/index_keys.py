@@ -51,8 +51,13 @@ def vetoes(action: str, product: str, version: str) -> str:
     return f"vetoes {action} {product} {version}"
 
 
+def vetoes_by(key_id: str) -> str:
+    """Return the key for the ``Veto`` statements that ``key_id`` signed."""
+    return f"vetoes by {key_id}"
+
+
 def vetoed_file(product: str, sha256: bytes) -> str:
-    """Return the key for the vetoes of a product's release requests that contain a file."""
+    """Return the key for the vetoes of a product's versions for which a file had been requested."""
     return f"vetoed file {product} {sha256.hex()}"
 
 

@@ -43,12 +43,13 @@ from quorumseal.replay.ceremony_state import (
     end_reason_of,
     load_ceremony,
     release_name,
+    request_in,
 )
 from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus, open_cosignature
 from quorumseal.replay.escalation import is_called_off
 from quorumseal.replay.extensions_and_reports import check_declaration
 from quorumseal.replay.key_blocks import BlockVote, active_votes, add_block, listed_keys
-from quorumseal.replay.log_store import LogHistory, LogStore, StoredEntry
+from quorumseal.replay.log_store import LogHistory, LogStore, StoredEntry, find_backward
 from quorumseal.replay.outcome_list import InheritedOutcomes, list_outcomes, list_revocations
 from quorumseal.replay.policy_lookup import (
     LoggedPolicy,
@@ -60,8 +61,8 @@ from quorumseal.replay.policy_lookup import (
 from quorumseal.replay.seals import has_seal, is_cosignature, is_effective, seal_at
 from quorumseal.replay.statement_checks import check_new, check_statement, open_declaration
 from quorumseal.replay.stops import LaggingAgent, Shortfall, StopTracker, cosigners_of
-from quorumseal.replay.vetoes import check_vetoes, is_veto
-from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable
+from quorumseal.replay.vetoes import check_veto, check_vetoes, is_veto
+from quorumseal.statements.notes import KeyBlock, RequestDeclaration, Unreadable, Veto
 from quorumseal.statements.policy_settings import (
     PolicySettings,
     blocks_of,
@@ -357,10 +358,8 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
         if isinstance(ceremony.decisions[-1].decision, Rejection):
             state = _with_stop(state, logged)
             labels.append(index_keys.STOPS)
-        if is_veto(ceremony.decisions[-1], ceremony):
-            labels.append(index_keys.vetoes(request.action, request.product, request.version))
-            files = request.artifacts if request.action.releases else ()
-            labels += {index_keys.vetoed_file(request.product, file.digest.sha256) for file in files}
+        if request.action.releases and is_veto(ceremony.decisions[-1], ceremony):
+            labels += _veto_labels(request, history)
     else:
         ceremony_state = CeremonyState.of(ceremony, logged)
         version = index_keys.requests(request.product, request.version)
@@ -371,6 +370,20 @@ def _stage_statement(state: LogState, logged: StoredEntry, history: LogHistory) 
             labels += [index_keys.releases(), index_keys.releases(request.product)]
     state = replace(state, open_ceremonies={**state.open_ceremonies, digest: ceremony_state})
     return StagedEntry(state=state, entry=logged.entry, labels=tuple(labels))
+
+
+def _veto_labels(vetoed: Request | Veto, history: LogHistory) -> list[str]:
+    """Index a veto by its version, and by the files that were requested since the previous such veto."""
+    version_label = index_keys.vetoes(vetoed.action, vetoed.product, vetoed.version)
+    previous = history.find(version_label, newest=1)
+    start = previous[0].position if previous else -1
+
+    hashes: set[bytes] = set()
+    for stored in find_backward(history, index_keys.requests(vetoed.product, vetoed.version), after=start):
+        hashes.update(file.digest.sha256 for file in request_in(stored).artifacts)
+
+    file_labels = [index_keys.vetoed_file(vetoed.product, sha256) for sha256 in sorted(hashes)]
+    return [version_label, *file_labels]
 
 
 def _with_stop(state: LogState, logged: StoredEntry) -> LogState:
@@ -430,6 +443,10 @@ def apply_note(staged: StagedEntry, history: LogHistory) -> StagedEntry:
         )
         labels = [index_keys.BLOCKS, *map(index_keys.blocked, sorted(blocked - state.blocked))]
         state = replace(state, votes=votes, blocked=blocked)
+    elif isinstance(declaration, Veto):
+        check_veto(declaration, key, state.policy)
+        labels = [index_keys.STOPS, index_keys.vetoes_by(key.id), *_veto_labels(declaration, history)]
+        state = _with_stop(state, StoredEntry.of(state.size - 1, entry))
     else:
         ceremony = get_ceremony_state(declaration.request, state, history)
         labels = [index_keys.ceremony(declaration.request), index_keys.STATEMENTS]

@@ -23,13 +23,22 @@ from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import check_digest, digest_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.log_store import LogHistory
-from quorumseal.statements.notes import Declaration, Extension, GoAhead, KeyBlock, Receipt, Report
+from quorumseal.statements.notes import (
+    Declaration,
+    Extension,
+    GoAhead,
+    KeyBlock,
+    Objection,
+    Receipt,
+    Report,
+    Veto,
+)
 
 MAX_REQUEST_BYTES: Final = 256 << 10
 MAX_STATEMENT_BYTES: Final = 4 << 10
 """The size limit for a statement other than a request, excluding the artifacts that an approval repeats."""
 
-_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (Extension, Report, Receipt, GoAhead, KeyBlock)
+_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (Extension, Report, Receipt, GoAhead, KeyBlock, Veto)
 
 
 def find_decided_request(payload: bytes) -> str | None:
@@ -77,8 +86,8 @@ def check_statement(
     # A compromised approval page can make a passkey sign anything, so passkeys may only approve or reject
     # (C6).
     require(not key.is_passkey or isinstance(statement, Approval | Rejection), "statement.passkey")
-    # Rejections are exempt from the date check, so that a wrong clock cannot prevent a veto.
-    is_timely = statement.signed_at <= at + MAX_CLOCK_SKEW or isinstance(statement, Rejection)
+    # Objections are exempt from the date check, so that a wrong clock cannot prevent a veto.
+    is_timely = statement.signed_at <= at + MAX_CLOCK_SKEW or isinstance(statement, Objection)
     require(is_timely, "statement.time", dated=statement.signed_at, now=at)
     limit = MAX_REQUEST_BYTES if isinstance(statement, Request) else MAX_STATEMENT_BYTES
     require(len(write_payload(statement)) <= limit, "statement.too_large", limit=limit)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tracks who has received each stop, and decides whether a stop is confirmed.
 
-A *stop* is a rejection (including a cancellation), the commit entry of a hold or revocation, or any policy
+A *stop* is a veto, a rejection, a cancellation, the commit entry of a hold or revocation, or any policy
 but the first. A malicious coordinator can log a stop on a branch that only its signer sees, and continue
 without it on another branch. To find the stop in one's own log therefore proves nothing.
 

@@ -18,9 +18,9 @@ from typing import Annotated, Final, TypeAlias, TypeVar
 from quorumseal.errors import FormatError, QuorumsealError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Predicate
-from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Decision, Request, Statement
+from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     ArtifactName,
@@ -28,6 +28,7 @@ from quorumseal.proofs.strict_json.objects import (
     Digest,
     JsonObject,
     Name,
+    ProductVersion,
     text_format,
 )
 
@@ -164,7 +165,24 @@ class KeyBlock(Statement, kw_only=True):
     reason: Digest | None = None
 
 
-Declaration: TypeAlias = RequestDeclaration | KeyBlock
+class Veto(Statement, kw_only=True):
+    """An objection to a version, which needs no request. See ``quorumseal.replay.vetoes``."""
+
+    TYPE = "https://quorumseal.dev/veto/v1"
+
+    first_policy: Digest
+    """This identifies the organization. Naming the active policy would let a change void a delayed veto."""
+    product: Name
+    version: ProductVersion
+    action: Action
+    """``release`` covers every request to release the version, and ``break-glass`` only its emergencies."""
+    reason: Digest
+
+
+Objection: TypeAlias = Rejection | Veto
+"""A veto, a rejection, or a cancellation. A malicious coordinator has a motive to suppress these."""
+
+Declaration: TypeAlias = RequestDeclaration | KeyBlock | Veto
 """A statement that is stored in a note entry, outside any ceremony's hash chain."""
 
 
@@ -233,6 +251,6 @@ def attachments_of(statement: Statement) -> frozenset[str]:
     match statement:
         case Report():
             digests.append(statement.text)
-        case KeyBlock():
+        case KeyBlock() | Veto():
             digests.append(statement.reason)
     return frozenset(filter(None, digests))

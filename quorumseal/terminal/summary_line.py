@@ -68,6 +68,13 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
     until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
     warnings = verdict.critical_count + verdict.warning_count
     bundle = "" if brief else ", and its bundle is ready"
+    if record.late_vetoers:
+        how = f"{until} as a break-glass release" if verdict.break_glass else ""
+        return (
+            Severity.CRITICAL,
+            f"was vetoed by {names_text(record.late_vetoers)} after its approval, but stays valid{how}",
+        )
+
     match verdict.state:
         case ReleaseState.WAITING:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
@@ -90,6 +97,10 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             request.is_open and not request.action.releases for request in record.requests
         ):
             return Severity.WARNING, f"is still valid{bundle}"
+        case ReleaseState.APPROVED if main.overrides:
+            vetoers = names_text(main.overrides, you=viewer.name)
+            accepted = f" with {count_text(warnings, 'warning')}" if warnings > 1 else ""
+            return Severity.WARNING, f"is approved{accepted} after a veto by {vetoers}{bundle}"
         case ReleaseState.APPROVED if warnings == 1 and main.findings[0].finding == MISSING_FINDINGS:
             return Severity.WARNING, f"is approved{bundle}; some signed findings are unavailable here"
         case ReleaseState.APPROVED if warnings:
@@ -198,7 +209,12 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
     steps = sorted(record.next_steps, key=lambda step: viewer.name in step.signers)
     suggestions = filter(None, (_find_command(step, record, viewer) for step in steps))
     commands = [*{command: (label, command) for label, command in suggestions}.values()]
-    if record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
+    if record.late_vetoers:
+        if not record.open_requests:
+            commands.append(("To suspend it:", f"quorumseal hold {release} --reason TEXT{viewer.options}"))
+    elif record.verdict.state is ReleaseState.REJECTED:
+        commands.append(_command_after_rejection(record, viewer))
+    elif record.verdict.state is ReleaseState.APPROVED and (record.verdict.break_glass or not commands):
         commands.insert(0, ("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
         if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
             commands.append(("To check on the delivery:", f"quorumseal show {release}{viewer.options}"))
@@ -208,6 +224,17 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
     if record.is_stopped:
         commands.insert(0, status_command(viewer))
     return [*commands, *commands_after_expiry(record, viewer)]
+
+
+def _command_after_rejection(record: ReleaseRecord, viewer: Viewer) -> tuple[str, str]:
+    release = f"{record.product}@{record.version}"
+    if record.request(record.main_request).machine_signer:
+        label = "Once the problem is fixed, have the CI job request it again. To see the new request:"
+        return label, f"quorumseal show {release}{viewer.options}"
+    return (
+        "Once the problem is fixed, a requester can run:",
+        f"quorumseal request {release} FILE{viewer.options}",
+    )
 
 
 def commands_after_expiry(record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str]]:

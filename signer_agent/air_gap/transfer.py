@@ -31,7 +31,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.replica.errors import withheld_error
 from signer_agent.replica.outbox import describe_statement
-from signer_agent.replica.own_stops import remember_statement, remember_stop
+from signer_agent.replica.own_stops import OwnStop, StopKind, remember_statement, remember_stop
 from signer_agent.replica.replica import Replica
 
 _Submittable: TypeAlias = SignedItem | CosignedCheckpoint | Proposal
@@ -100,7 +100,7 @@ def submit_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
         # Read the whole file before sending anything, because a damaged or unsent part could be a rejection.
         for item, _ in _read_submittable(path):
             if isinstance(item, Proposal):
-                remember_stop(agent.home, item.policy.digest, "submitted policy change")
+                remember_stop(agent.home, item.policy.digest, OwnStop(kind=StopKind.POLICY))
             elif isinstance(item, SignedItem) and not item.is_enrollment:
                 with suppress(QuorumsealError):  # The result reports an unreadable statement.
                     remember_statement(agent.home, read_statement(item.envelope.payload), agent.history)

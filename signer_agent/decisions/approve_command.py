@@ -19,6 +19,7 @@ from signer_agent.releases.release_argument import (
     add_request_option,
     describe_request,
     parse_release,
+    request_option,
 )
 from signer_agent.review.approval import ApprovalOptions, ConsentOptions, add_consent_options, approved_roles
 from signer_agent.review.approving import approve, choose_next
@@ -89,11 +90,12 @@ def run(options: Options) -> int:
 
 def _choose(context: CommandContext, release: ReleaseId, options: Options) -> list[CeremonyState]:
     group = context.choose_group(release, options.request)
-    first, action = group[0], group[0].request.action
+    first = group[0]
+    if not first.request.action.releases:
+        context.check_open(first)
+        raise _stop_error(context, first.request, is_named=options.request is not None)
     if options.request is not None or first.ending:
         return group
-    if not action.releases:
-        raise _stop_error(context, first.request)
     if not options.yes:
         return group
     # A script must not turn into an emergency approver because somebody escalated after its review.
@@ -106,10 +108,11 @@ def _choose(context: CommandContext, release: ReleaseId, options: Options) -> li
     return [chosen]
 
 
-def _stop_error(context: CommandContext, stop: Request) -> UserFacingError:
-    """Return the error that refuses to approve a hold or revocation that the user has not named."""
+def _stop_error(context: CommandContext, stop: Request, *, is_named: bool = False) -> UserFacingError:
+    """Return the error that refuses to approve a hold or revocation with the command for releases."""
     reason = f"Nothing was signed, because the open request is for {describe_request(stop)}"
-    command = context.command(f"{stop.action} {ReleaseId.of(stop).argument} --reason TEXT")
+    selector = f" {request_option(stop)}" if is_named else ""
+    command = context.command(f"{stop.action} {ReleaseId.of(stop).argument}{selector} --reason TEXT")
     return UserFacingError("usage.arguments", reason, "To support it, run:", cause="request", command=command)
 
 

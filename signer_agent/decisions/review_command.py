@@ -117,7 +117,7 @@ def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> t
     which = ReleaseId.of(request).argument + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review the request again:", f"review {which}"
-    if not request.action.releases and not is_named:
+    if not request.action.releases:
         return "To approve the request:", f"{request.action} {which} --reason TEXT"
     if review.job_error and review.job_error.code == "job.token":
         return "To reject the request:", f"reject {which} --reason TEXT"

@@ -39,7 +39,7 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.join_confirmation import check_code_of_log
 from signer_agent.replica.database import ReplicaDatabase
-from signer_agent.replica.own_stops import remember_stop
+from signer_agent.replica.own_stops import OwnStop, StopKind, remember_stop
 from signer_agent.replica.replica import Replica
 from signer_agent.replica.sync import PinnedOrganization, has_checkpoint, read_cosigned, read_log
 
@@ -103,8 +103,9 @@ def follow_recovery(agent: Agent, screen: Screen, *, code: str | None, yes: bool
     for loss in losses:
         if loss.rejection and loss.signer == agent.settings.name:
             agent.outbox.add(loss.rejection, ())
+            # The restored log may lack the rejected request, so the outbox cannot look up its release.
             digest = digest_of(loss.rejection.payload)
-            remember_stop(home, digest, f"rejection of {loss.release}")
+            remember_stop(home, digest, OwnStop(kind=StopKind.REJECTION, release=loss.release))
     text = f"Your agent now has the restored log. Its old copy is in {shell_quote(archive)}."
     screen.say(Severity.FACT, text)
     return is_anew

@@ -74,7 +74,7 @@ from signer_agent.organization.shipped_changes import draw_shipped_changes, ship
 from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.releases.confirmations import await_stops
 from signer_agent.replica.errors import closed_log_error
-from signer_agent.replica.own_stops import remember_stop
+from signer_agent.replica.own_stops import OwnStop, StopKind, remember_stop
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -254,7 +254,7 @@ def show_and_sign(
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
-    remember_stop(agent.home, proposal.policy.digest, f"policy change of {time_text(now())}")
+    remember_stop(agent.home, proposal.policy.digest, OwnStop(kind=StopKind.POLICY))
     agent.transport.put_proposal(proposal)
     if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
         upload_shipped(agent, shipped, copies[shipped])

@@ -12,27 +12,29 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import plain, replace
-from quorumseal.kernel.tally import count
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.replay.discards import is_discarded
-from quorumseal.replay.escalation import has_link, is_called_off
-from quorumseal.replay.vetoes import lists_vetoes
-from quorumseal.rules.pending_approvers import count_at_best
+from quorumseal.replay.escalation import has_link
+from quorumseal.replay.log_store import StoredEntry
+from quorumseal.replay.statement_checks import is_logged
+from quorumseal.rules.version_conflicts import is_too_late
 from quorumseal.statements.durations import read_duration
+from quorumseal.statements.notes import Objection, Veto
 from quorumseal.statements.policy_settings import status_url_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
+from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text, verdict_line
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.releases.confirmations import await_stops, stops_of
+from signer_agent.releases.confirmations import await_stops
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
     ReleaseId,
     RequestIdOption,
     add_request_option,
+    describe_request,
     describe_requester,
     group_open_requests,
     request_option,
@@ -40,6 +42,7 @@ from signer_agent.releases.release_argument import (
     select_only_group,
 )
 from signer_agent.replica.own_stops import remember_statement
+from signer_agent.signing.statements import now
 from signer_agent.startup import open_agent
 
 STATE_CODES: Final = {
@@ -59,6 +62,7 @@ _ENDED_CODES: Final = {
     EndReason.EXPIRED: "ceremony.expired",
     EndReason.SUPERSEDED: "ceremony.ended",
     EndReason.VOID: "ceremony.ended",
+    EndReason.UNEXPLAINED: "ceremony.ended",
     EndReason.NO_ROOM: "status.full",
 }
 
@@ -101,31 +105,22 @@ class CommandContext:
 
     def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
-        if ceremonies := ceremonies_of(self.agent.history, *release):
+        if ceremonies := self.agent.ceremonies(*release):
             return ceremonies
-        reason, command = f"No one has requested {release}", self.command("list")
+        raise self.unknown_release_error(release)
+
+    def unknown_release_error(self, release: ReleaseId) -> UserFacingError:
+        """Return the error for a release that has no request in the log."""
+        reason = f"No one has requested {release}"
         if is_discarded(self.agent.history, *release):
             reason = f"A recovery discarded the entries of {release}, and no one has requested it since"
-        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
+        return UserFacingError(
+            "release.unknown", reason, "To list the releases, run:", command=self.command("list")
+        )
 
     def open_groups(self, release: ReleaseId) -> list[list[CeremonyState]]:
-        """Return each open release request together with its emergencies. See ``group_open_requests``.
-
-        A request that signed statements have stopped is not open, even if the coordinator has not aborted it.
-        """
-        history, distrusted = self.agent.history, self.agent.state.distrusted
-
-        def with_ending(ceremony: CeremonyState) -> CeremonyState:
-            if ceremony.ending:
-                return ceremony
-            tally, request = count(ceremony.ceremony, ceremony.policy), ceremony.request
-            is_stopped = tally.canceled_by or tally.vetoed_by or not lists_vetoes(request, history)
-            is_stopped = is_stopped or is_called_off(request, history, distrusted)
-            if ceremony.has_rejection and not count_at_best(ceremony.ceremony, frozenset()).is_approved:
-                is_stopped = True
-            return replace(ceremony, ending=EndReason.CANCELED) if is_stopped else ceremony
-
-        return group_open_requests([*map(with_ending, ceremonies_of(history, *release))])
+        """Return each open release request together with its emergencies. See ``group_open_requests``."""
+        return group_open_requests(self.agent.ceremonies(*release))
 
     def choose_group(self, release: ReleaseId, prefix: str | None) -> list[CeremonyState]:
         """Return the requests that the user means, or raise an error if that is ambiguous.
@@ -155,17 +150,34 @@ class CommandContext:
     def check_open(self, ceremony: CeremonyState) -> None:
         """Raise an error that explains how a request ended, unless the request is still open."""
         if ceremony.ending is not None:
-            release = ReleaseId.of(ceremony.request)
-            record = self.record(release)
-            _, ended = request_line(record, record.request(ceremony.request.digest), self.viewer)
-            reason, show = f"{ended} Nothing was signed", self.command(f"show {release.argument}")
-            code = _ENDED_CODES[ceremony.ending]
-            raise UserFacingError(code, reason, "To see the release's status, run:", command=show)
+            raise self.ended_error(ceremony, ceremony.ending)
 
-    def find_too_late_error(self, digest: str) -> UserFacingError | None:
-        """Return an error that suggests a hold if a request has ended, and its version is approved."""
-        ceremony = self.agent.history.find_ceremony(digest)
-        if ceremony is None or ceremony.ending is None or not ceremony.request.action.releases:
+    def ended_error(self, ceremony: CeremonyState, ending: EndReason) -> UserFacingError:
+        """Return the error for a command that cannot sign, because its request has ended."""
+        release = ReleaseId.of(ceremony.request)
+        record = self.record(release)
+        _, ended = request_line(record, record.request(ceremony.request.digest), self.viewer)
+
+        error = UserFacingError(
+            _ENDED_CODES[ending],
+            f"{ended} Nothing was signed",
+            "To see the release's status, run:",
+            command=self.command(f"show {release.argument}"),
+        )
+        if ending is EndReason.UNEXPLAINED:
+            error.warnings = ("The request may still be open for your colleagues. Tell them directly.",)
+        return error
+
+    def find_too_late_error(self, objection: Objection) -> UserFacingError | None:
+        """Return an error that suggests a hold, if an approval keeps an objection out of the log."""
+        agent = self.agent
+        if isinstance(objection, Veto):
+            if is_too_late(objection, agent.state, agent.history, at=now()):
+                return self.too_late_error(ReleaseId(objection.product, objection.version))
+            return None
+
+        ceremony = agent.history.find_ceremony(objection.request)
+        if ceremony is None or agent.is_open(ceremony.request) or not ceremony.request.action.releases:
             return None
         release = ReleaseId.of(ceremony.request)
         return self.too_late_error(release) if self.is_approved(release) else None
@@ -184,7 +196,9 @@ class CommandContext:
 
     def record(self, release: ReleaseId) -> ReleaseRecord:
         """Build the current release record from the agent's copy of the log."""
-        return self.agent.record(self.ceremonies(release))
+        if logged := ceremonies_of(self.agent.history, *release):
+            return self.agent.record(logged)
+        raise self.unknown_release_error(release)
 
     def finish(
         self,
@@ -193,7 +207,7 @@ class CommandContext:
         more: Mapping[str, object] | None = None,
         *,
         requests: Sequence[str] = (),
-        rejects: bool = False,
+        objections: Sequence[StoredEntry] = (),
     ) -> int:
         """Print the result of a command and the release's new status, and return the exit code.
 
@@ -201,17 +215,25 @@ class CommandContext:
             release: The release that the command applied to.
             done: A sentence that says what was signed.
             more: Additional fields for the JSON output.
-            requests: The digests of the requests that the user decided on. For a rejection, or an
-                approved hold or revocation, this method waits for the confirmation and reports it.
-            rejects: Whether the user opposes those requests. Otherwise, the user now relies on each hold or
-                revocation among them, even if a thief had signed first and the command signed nothing.
+            requests: The digests of the requests that the user made or approved. If one of them is an
+                approved hold or revocation, this method waits for its confirmation.
+            objections: The objections that this command has logged, whose confirmation is awaited too.
+
+        Raises:
+            UserFacingError: The requests include a hold or revocation, but this command added nothing to it.
         """
-        for ceremony in filter(None, map(self.agent.history.find_ceremony, () if rejects else requests)):
-            remember_statement(self.agent.home, ceremony.request, self.agent.history)
+        ceremonies = filter(None, map(self.agent.history.find_ceremony, requests))
+        supported_stops = [ceremony for ceremony in ceremonies if not ceremony.request.action.releases]
+        for stop in supported_stops:  # The user relies on it, even if a thief signed it in their name.
+            remember_statement(self.agent.home, stop.request, self.agent.history)
+        if supported_stops:
+            self._check_has_signed(supported_stops[0])
+
+        commits = [stop.chain[-1] for stop in supported_stops if stop.is_committed]
         is_known = bool(ceremonies_of(self.agent.history, *release))
         if not self.as_json:
             self.screen.say(Severity.PROVED, done)
-        report = await_stops(self.agent, stops_of(self.agent, requests, self.name))
+        report = await_stops(self.agent, [*objections, *commits])
         record = self.record(release) if is_known else None
         if self.as_json:
             print_json({"done": True, "record": plain(record), **report.to_json(), **(more or {})})
@@ -224,6 +246,25 @@ class CommandContext:
             else:
                 draw_next_steps(self.screen, record, self.viewer)
         return report.exit_code
+
+    def _check_has_signed(self, stop: CeremonyState) -> None:
+        """Refuse to report an earlier statement as a success, because it may be a thief's, or outdated."""
+        agent = self.agent
+        if any(agent.is_air_gapped or is_logged(envelope, agent.history) for envelope in agent.newly_signed):
+            return
+
+        release = ReleaseId.of(stop.request)
+        record = self.record(release)
+        _, progress = request_line(record, record.request(stop.request.digest), self.viewer)
+        _, verdict = verdict_line(record, self.viewer)
+        error = UserFacingError(
+            "request.repeated",
+            f"This command added no signature to {describe_request(stop.request)}",
+            "To wait until it is approved and confirmed, run:",
+            command=self.command("wait --confirmed"),
+        )
+        error.warnings = progress, verdict
+        raise error
 
     def _draw_after_stop(self, record: ReleaseRecord) -> None:
         from signer_agent.releases.bundle_download import try_save_status_file

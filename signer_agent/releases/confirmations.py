@@ -13,7 +13,7 @@ from typing import Final
 from quorumseal.errors import ExitCode, exit_code_of
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import EntryType
-from quorumseal.kernel.policy import Policy, ReleaseKey
+from quorumseal.kernel.policy import Action, Policy, ReleaseKey
 from quorumseal.kernel.statements import Rejection
 from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
@@ -23,15 +23,15 @@ from quorumseal.replay.escalation import stops_emergency
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
-from quorumseal.replay.vetoes import is_cancellation, is_veto
+from quorumseal.replay.vetoes import is_cancellation, is_veto, read_veto
 from quorumseal.rules.break_glass import has_expired
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import agent_keys_of, publishers_of, threshold_keys_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
-from signer_agent.releases.release_argument import describe_request, read_release
-from signer_agent.replica.own_stops import list_own_stops
+from signer_agent.releases.release_argument import describe_request, describe_vetoed, read_release
+from signer_agent.replica.own_stops import find_own_stop
 from signer_agent.signing.statements import now
 
 MAX_WAIT_SECONDS: Final = 5.0
@@ -82,8 +82,12 @@ class StopReport(Frozen, kw_only=True):
 
     @property
     def summary(self) -> str:
-        """A sentence that names everybody who is missing, or an empty string if nobody is."""
-        return self._missing_text(missing) if (missing := self.people | self.machines) else ""
+        """A sentence that says why the stops are not confirmed, or an empty string if nothing is missing."""
+        if missing := self.people | self.machines:
+            return self._missing_text(missing)
+        if self.is_in_finished_log:
+            return f"Not confirmed: {self.subject} is in a finished log."
+        return ""
 
     def draw(self, screen: Screen, agent: Agent) -> None:
         """Draw the result, and what the user can do about it."""
@@ -93,7 +97,7 @@ class StopReport(Frozen, kw_only=True):
                 screen.say(Severity.CRITICAL, f"Too late: the break-glass release of {release} stays valid.")
                 screen.command("To revoke it:", agent.home.command(f"revoke {self.approved} --reason TEXT"))
             else:
-                screen.say(Severity.CRITICAL, f"Too late: another request has already approved {release}.")
+                screen.say(Severity.CRITICAL, f"Too late: {release} is already approved, and stays valid.")
                 screen.command("To suspend it:", agent.home.command(f"hold {self.approved} --reason TEXT"))
             return
         if self.is_in_finished_log:
@@ -232,26 +236,43 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
 
 
 def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[CeremonyState]:
-    """Yield the releases that a veto or a cancellation would have stopped, had it come earlier.
+    """Yield the releases that a veto or a cancellation would have stopped, had it come earlier."""
+    for stop in stops:
+        for release in _opposed_releases(agent, stop):
+            if release.chain[-1].position < stop.position:
+                yield release
 
-    A cancellation counts only if the user signed or submitted it.
-    """
-    for stop in (stop for stop in stops if stop.entry.type is EntryType.STATEMENT):
-        stopped = load_ceremony(agent.history, stop.entry.ceremony or "", before=stop.position + 1)
-        request, signed = stopped.request, stopped.decisions[-1]
-        label = index_keys.released(request.product, request.version)
-        found = find_ceremonies(agent.history, label) if request.action.releases else []
-        releases = [release for release in found if release.chain[-1].position < stop.position]
-        if is_veto(signed, stopped.ceremony):
-            yield from releases
-        elif is_cancellation(signed.decision):
-            is_own = signed.decision.signer == agent.settings.name
-            if is_own or signed.decision.digest in list_own_stops(agent.home, agent.history):
-                yield from (own for own in releases if stops_emergency(request, own.request, agent.history))
+
+def _opposed_releases(agent: Agent, stop: StoredEntry) -> list[CeremonyState]:
+    """Return the releases that a stop objects to. A cancellation counts only if it came from the user."""
+    history = agent.history
+    if stop.entry.type is EntryType.NOTE:
+        veto = read_veto(stop, history)
+        return find_ceremonies(history, index_keys.released(veto.product, veto.version))
+    if stop.entry.type is not EntryType.STATEMENT:
+        return []
+
+    stopped = load_ceremony(history, stop.entry.ceremony or "", before=stop.position + 1)
+    request = stopped.request
+    if not request.action.releases:
+        return []
+
+    releases = find_ceremonies(history, index_keys.released(request.product, request.version))
+    signed = stopped.decisions[-1]
+    if is_veto(signed, stopped.ceremony):
+        return releases
+
+    rejection = signed.decision
+    is_own = rejection.signer == agent.settings.name or find_own_stop(agent.home, rejection.digest)
+    if is_own and is_cancellation(rejection):
+        return [release for release in releases if stops_emergency(request, release.request, history)]
+    return []
 
 
 def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     """Return a description such as ``your veto``, ``the hold on widget 1.0``, or ``the new policy``."""
+    if stop.entry.type is EntryType.NOTE:
+        return _describe_veto(agent, stop, is_brief=is_brief)
     if stop.entry.ceremony is None:
         return "the new policy"
     ceremony = load_ceremony(agent.history, stop.entry.ceremony, before=stop.position + 1)
@@ -263,6 +284,15 @@ def _describe(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
     is_own, release = signed.decision.signer == agent.settings.name, describe_request(ceremony.request)
     owner = "your" if is_own else f"{signed.decision.signer}'s"
     return f"{owner} {kind}" if is_own and is_brief else f"{owner} {kind} of {release}"
+
+
+def _describe_veto(agent: Agent, stop: StoredEntry, *, is_brief: bool) -> str:
+    veto = read_veto(stop, agent.history)
+    if veto.signer != agent.settings.name:
+        return f"{veto.signer}'s veto of {describe_vetoed(veto)}"
+    if is_brief and veto.action is Action.RELEASE:
+        return "your veto"
+    return f"your veto of {describe_vetoed(veto)}"
 
 
 def _host_text(listed: ReleaseKey, policy: Policy, article: str = "the") -> str:

@@ -26,7 +26,7 @@ _FILES: Final = "reviewed-files"
 
 def remember_reviewed(context: CommandContext, request: Request) -> None:
     """Record in the agent home directory that this request is the last one reviewed for its release."""
-    _write(_file_of(context, request), request.digest)
+    _write(_file_of(context, ReleaseId.of(request)), request.digest)
 
 
 def note_files(context: CommandContext, request: Request, *, is_read: bool) -> None:
@@ -37,13 +37,16 @@ def note_files(context: CommandContext, request: Request, *, is_read: bool) -> N
         text = f"You have seen other files for {release}{change}. Make sure that you have reviewed these."
         context.screen.say(Severity.WARNING, text)
     if is_read and request.action.releases:
-        _write(_file_of(context, request, _FILES), "\n".join([*(old for old in seen if old != own), own]))
+        _write(
+            _file_of(context, ReleaseId.of(request), _FILES),
+            "\n".join([*(old for old in seen if old != own), own]),
+        )
 
 
 def confirm_files(context: CommandContext, request: Request) -> None:
     """Forget all other files for a release, after the signer has approved these at a prompt."""
     if request.action.releases:
-        _write(_file_of(context, request, _FILES), digest_files(request))
+        _write(_file_of(context, ReleaseId.of(request), _FILES), digest_files(request))
 
 
 def has_seen_other_files(context: CommandContext, request: Request) -> bool:
@@ -57,7 +60,7 @@ def digest_files(request: Request) -> str:
 
 
 def _read_seen(context: CommandContext, request: Request) -> list[str]:
-    file = _file_of(context, request, _FILES)
+    file = _file_of(context, ReleaseId.of(request), _FILES)
     return file.read_text().split() if file.exists() else []
 
 
@@ -68,21 +71,21 @@ def _write(file: Path, text: str) -> None:
     replace_file(str(file), text.encode())
 
 
-def forget_reviewed(context: CommandContext, request: Request) -> None:
+def forget_reviewed(context: CommandContext, release: ReleaseId) -> None:
     """Forget the last reviewed request for a release, after the signer has approved or rejected it."""
     with suppress(OSError):
-        _file_of(context, request).unlink()
+        _file_of(context, release).unlink()
 
 
 def check_is_last_reviewed(context: CommandContext, request: Request) -> None:
     """Raise an error if the signer last reviewed a different request for the same release."""
     with suppress(OSError):  # The file does not exist if the signer has not reviewed any request.
-        if _file_of(context, request).read_bytes() != request.digest.encode():
+        if _file_of(context, ReleaseId.of(request)).read_bytes() != request.digest.encode():
             release = ReleaseId.of(request)
             reason = f"Nothing was signed, because the open request for {release} is not the one you reviewed"
             command = context.command(f"review {release.argument}")
             raise UserFacingError("review.other", reason, "Review the new request first:", command=command)
 
 
-def _file_of(context: CommandContext, request: Request, directory: str = "reviewed") -> Path:
-    return context.agent.home.directory / directory / ReleaseId.of(request).argument
+def _file_of(context: CommandContext, release: ReleaseId, directory: str = "reviewed") -> Path:
+    return context.agent.home.directory / directory / release.argument

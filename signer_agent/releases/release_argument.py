@@ -15,6 +15,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import check_name, check_version
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import find_partner
+from quorumseal.replay.vetoes import LoggedVeto
+from quorumseal.statements.notes import Veto
 from quorumseal.terminal.formatting import count_text
 
 _SHOWN_DIGITS: Final = 12
@@ -92,6 +94,12 @@ def parse_release(text: str) -> ReleaseId:
 def describe_request(request: Request) -> str:
     """Describe what a request is for, such as ``widget 1.0`` or ``the revocation of widget 1.0``."""
     return f"{_REQUEST_PREFIXES[request.action]}{ReleaseId.of(request)}"
+
+
+def describe_vetoed(veto: Veto | LoggedVeto) -> str:
+    """Describe what a veto opposes, such as ``widget 1.0`` or ``any emergency release of widget 1.0``."""
+    release = ReleaseId(veto.product, veto.version)
+    return str(release) if veto.action is Action.RELEASE else f"any emergency release of {release}"
 
 
 def request_option(request: Request) -> str:

@@ -16,6 +16,7 @@ from quorumseal.replay.ceremony_state import (
 )
 from quorumseal.replay.key_blocks import listed_keys
 from quorumseal.replay.log_store import LogHistory, StoredEntry, find_backward
+from quorumseal.replay.vetoes import lists_vetoes, omitted_vetoes, read_veto
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
@@ -35,10 +36,11 @@ def last_releases(history: LogHistory, product: str) -> list[Request]:
 def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
     """Return the baseline for a comparison: the latest other version that is fully approved and valid.
 
-    Break-glass and revoked releases are skipped, because a comparison treats the baseline's code as reviewed.
+    Break-glass, vetoed, and revoked releases are skipped, because a comparison treats a baseline as reviewed.
     """
     for last in last_releases(agent.history, request.product):
-        if last.version != request.version and last.action is Action.RELEASE:
+        is_fully_approved = last.action is Action.RELEASE and lists_vetoes(last, agent.history)
+        if last.version != request.version and is_fully_approved:
             ceremony = load_ceremony(agent.history, last.digest)
             if _validity_of(agent, ceremony) in (Validity.GOOD, Validity.AWAITS_WITNESS):
                 return ceremony
@@ -60,7 +62,11 @@ def is_first_release(agent: Agent, request: Request) -> bool:
         ceremony.request.version for ceremony in find_ceremonies(history, index_keys.releases(product))
     }
     others = (ceremonies_of(history, product, version) for version in versions - {request.version})
-    return all(ceremony.objectors for ceremonies in others for ceremony in ceremonies)
+    return all(
+        ceremony.objectors or omitted_vetoes(ceremony.request, history)
+        for ceremonies in others
+        for ceremony in ceremonies
+    )
 
 
 def approved_releases(history: LogHistory, release: ReleaseId) -> list[CeremonyState]:
@@ -88,6 +94,9 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
 def find_invalidated(agent: Agent, release: ReleaseId) -> CeremonyState | None:
     """Return a version's latest release if that release is invalid because it depends on a revoked key."""
     last = approved_releases(agent.history, release)[-1:]
+    if last and not lists_vetoes(last[0].request, agent.history):
+        return None  # Nobody should be asked to approve vetoed files again.
+
     is_release = bool(last) and last[0].request.action is Action.RELEASE
     return last[0] if is_release and _validity_of(agent, last[0]) is Validity.REVOKED_KEY else None
 
@@ -127,10 +136,15 @@ def find_vetoed_versions(history: LogHistory, request: Request) -> set[str]:
     A requester could otherwise escape a veto by spelling the version differently. A released file, such as a
     license, is left out, because it would cause a warning for every later version.
     """
-    hashes = (file.digest.sha256 for file in request.artifacts)
-    unreleased = (
-        own for own in hashes if not history.find(index_keys.released_file(request.product, own), newest=1)
-    )
-    vetoed = (index_keys.vetoed_file(request.product, sha256) for sha256 in unreleased)
-    versions = {found.request.version for label in vetoed for found in find_ceremonies(history, label)}
+    versions: set[str] = set()
+    for file in request.artifacts:
+        vetoes = history.find(index_keys.vetoed_file(request.product, file.digest.sha256))
+        if vetoes and not _is_released(history, request.product, file.digest.sha256):
+            versions.update(read_veto(stored, history).version for stored in vetoes)
     return versions - {request.version}
+
+
+def _is_released(history: LogHistory, product: str, sha256: bytes) -> bool:
+    """Return whether a file is part of an approved release that nobody vetoed afterward."""
+    commits = find_backward(history, index_keys.released_file(product, sha256))
+    return any(lists_vetoes(approved_request(history, commit), history) for commit in commits)

@@ -8,6 +8,7 @@ from quorumseal.cli.options import AgentOptions, add_agent_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.record.release_record import ReleaseState
+from quorumseal.replay.vetoes import list_vetoes
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
 from signer_agent.releases.awaited_holders import fetch_waits
@@ -38,6 +39,7 @@ def run(options: Options) -> int:
     with open_context(options, needs_coordinator=False) as context:
         record = context.record(options.release)
         stops = stops_of(context.agent, (request.digest for request in record.requests))
+        stops += [veto.stored for veto in list_vetoes(context.agent.history, *options.release)]
         report = examine_stops(context.agent, stops)
         is_approved = record.verdict.state is ReleaseState.APPROVED
         waits = fetch_waits(context.agent, f"{record.product}@{record.version}") if is_approved else []

@@ -7,7 +7,6 @@ from argparse import ArgumentParser
 from collections.abc import Mapping
 from datetime import timedelta
 from math import inf
-from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.options import AgentOptions, add_agent_options
@@ -15,15 +14,15 @@ from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_c
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
+from quorumseal.statements.notes import Objection
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext, add_duration_option
 from signer_agent.releases.confirmations import examine_stops, find_overtaken_veto, newest_stops
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.replica.errors import explain, withheld_error
-from signer_agent.replica.own_stops import find_effect, list_own_stops
+from signer_agent.replica.own_stops import OwnStop, find_effect, find_own_stop, forget_command, list_own_stops
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.startup import open_agent
 
@@ -41,7 +40,7 @@ can no longer ignore it. The exit code is then 0, or 5 after the timeout. It is
 Exit codes for a release:
   0  The release is approved, and its bundle is ready.
   3  The request was rejected, canceled, or interrupted by a policy change, or
-     it expired.
+     it expired. Or the release was vetoed after its approval.
   4  The release is revoked or on hold, or its break-glass approval expired.
   5  The request is still waiting.
   6  The release has only a break-glass approval, and its bundle is ready.
@@ -87,6 +86,8 @@ def run(options: Options) -> int:
     else:
         draw_verdict(context.screen, record, context.viewer)
         draw_next_steps(context.screen, record, context.viewer)
+    if record.late_vetoers:
+        return ExitCode.REFUSED
     if record.verdict.state is ReleaseState.APPROVED:
         return ExitCode.PROVISIONAL if record.verdict.break_glass else ExitCode.DONE
     return exit_code_of(STATE_CODES[record.verdict.state])
@@ -113,11 +114,15 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
     agent, seconds = context.agent, 0.0
     while True:
         _sync(context, end, seconds)
-        if unlogged := agent.outbox.unlogged():  # The stop that the user is waiting for may be missing.
-            raise agent.explain_unsent(unlogged[0], withheld_error())
+        _check_outbox(agent)
         own, seconds_left = list_own_stops(agent.home, agent.history), end - time.monotonic()
         proposed = (proposal.policy.digest for proposal in open_proposals(agent.pending_if_possible(), agent))
-        if seconds_left > 0 and own.keys() & {*agent.state.open_ceremonies, *proposed}:
+        requested = (
+            digest
+            for digest, ceremony in agent.state.open_ceremonies.items()
+            if agent.is_open(ceremony.request)
+        )
+        if seconds_left > 0 and own.keys() & {*requested, *proposed}:
             agent.warn("Your hold, revocation, or policy is still collecting signatures.", Severity.WAITING)
             seconds = _MAX_RECEIPT_SECONDS
             continue
@@ -138,10 +143,19 @@ def _wait_until_confirmed(context: CommandContext, end: float) -> int:
     return exit_code
 
 
-def _check_own_stops(agent: Agent, own: Mapping[str, Path]) -> None:
+def _check_outbox(agent: Agent) -> None:
+    """Raise an error if a statement is missing from the log, because the user may be waiting for it."""
+    for item in agent.outbox.unlogged():
+        remembered = find_own_stop(agent.home, item.statement.digest)
+        if remembered and isinstance(item.statement, Objection):  # This error says how to give it up.
+            _check_own_stops(agent, {item.statement.digest: remembered})
+        raise agent.explain_unsent(item, withheld_error())
+
+
+def _check_own_stops(agent: Agent, own: Mapping[str, OwnStop]) -> None:
     """Raise an error if a stop that the user has signed is not in effect."""
-    for digest, file in own.items():
-        stop, what = find_effect(digest, agent.history), file.read_text(errors="replace")
+    for digest, remembered in own.items():
+        stop = find_effect(digest, agent.history)
         if stop is None:
             reason = "has not taken effect"
             advice = "If it lacks no signature, tell your colleagues directly."
@@ -151,8 +165,10 @@ def _check_own_stops(agent: Agent, own: Mapping[str, Path]) -> None:
         else:
             continue
         next_step = f"{advice} If you no longer want to stop it, run:"
-        command = f"rm {shell_quote(str(file))}"
-        raise UserFacingError("log.withheld", f"Your {what} {reason}", next_step, command=command)
+        command = forget_command(agent.home, digest)
+        raise UserFacingError(
+            "log.withheld", f"Your {remembered.describe()} {reason}", next_step, command=command
+        )
 
 
 def _sync(context: CommandContext, end: float, seconds: float) -> None:

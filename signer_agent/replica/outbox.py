@@ -3,18 +3,16 @@
 
 The coordinator's acknowledgment is not trusted. A statement counts as logged only when the replica shows
 that it was recorded for the request that it belongs to. If the coordinator refuses a statement, the outbox
-discards the statement, unless it is a rejection. A rejection is resent for as long as its request is open,
-because a malicious coordinator has a motive to suppress rejections.
+discards the statement, unless it is a receipt or an objection.
 
-A coordinator could also drop a rejection, let the request end, and then collect approvals for another request
-for the same files. A rejection that never reached the log, called a *lost* rejection, therefore applies to
-every such request (see ``_applies_to``). The outbox keeps the rejection until its signer decides on one of
-those requests. While none of them can be approved, the rejection is *dormant*, and no command mentions it.
+A malicious coordinator has a motive to suppress objections, so nothing that it does removes one. An objection
+stays until it is in the log, or until its owner gives it up (see ``own_stops``). It is resent whenever it
+could be logged, and every command warns about it while its version is open or approved.
 """
 
-from collections.abc import Callable, Sequence
-from datetime import datetime, timedelta
-from typing import Final
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Protocol
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
@@ -23,19 +21,23 @@ from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Req
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
-from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.ceremony_state import ceremonies_of
 from quorumseal.replay.log_state import LogState
 from quorumseal.replay.statement_checks import is_logged, read_statement
-from quorumseal.replay.vetoes import is_cancellation
 from quorumseal.rpc.transport import Transport
 from quorumseal.rules.admission import check_admissible
+from quorumseal.rules.version_conflicts import live_releases
 from quorumseal.statements.attachments import Attachment
-from quorumseal.statements.notes import Receipt, attachments_of
+from quorumseal.statements.notes import Objection, Receipt, Veto, attachments_of
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
+from signer_agent.replica.own_stops import find_own_stop, forget_command, remember_statement, stop_file
 from signer_agent.replica.replica import Replica
 
-_APPROVED_WARNING_PERIOD: Final = timedelta(days=7)
-"""How long every command warns that a request was approved although this agent's rejection was lost."""
+
+class Warn(Protocol):
+    """Tells the signer about a problem, and optionally shows a command."""
+
+    def __call__(self, text: str, *, command: str = "") -> None: ...
 
 
 class OutboxItem(Frozen):
@@ -43,7 +45,6 @@ class OutboxItem(Frozen):
 
     envelope: Envelope
     statement: Statement
-    is_dormant: bool = False
 
 
 class Outbox:
@@ -54,54 +55,37 @@ class Outbox:
         warn: A callback that tells the signer when a statement is delayed, refused, or lost.
     """
 
-    def __init__(self, replica: Replica, warn: Callable[[str], None]) -> None:
+    def __init__(self, replica: Replica, warn: Warn) -> None:
         self._replica, self._database, self._warn = replica, replica.database, warn
 
     def add(self, envelope: Envelope, attachments: Sequence[Attachment]) -> OutboxItem:
         """Save a statement and its attachments to disk. Call this method before sending the statement."""
         item = OutboxItem(envelope=envelope, statement=read_statement(envelope.payload))
+        remember_statement(self._database.home, item.statement, self._replica)
         row = item.statement.digest, canonical_json(envelope.to_json())
         with self._database.writing():
             self._replica.attachments.store(attachments)
             self._database.run("INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)", *row)
         return item
 
-    def unlogged(self, *, with_dormant: bool = False) -> list[OutboxItem]:
+    def unlogged(self) -> list[OutboxItem]:
         """Return the statements that are not in the log, oldest first, and remove all logged ones."""
         found = []
-        query = "SELECT envelope, is_dormant FROM journal WHERE ? OR NOT is_dormant ORDER BY rowid"
-        for data, is_dormant in self._database.run(query, with_dormant):
+        for (data,) in self._database.run("SELECT envelope FROM journal ORDER BY rowid"):
             try:
                 envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
                 statement = read_statement(envelope.payload)
             except QuorumsealError:
                 raise corrupted_replica_error(self._database.home) from None
-            item = OutboxItem(envelope=envelope, statement=statement, is_dormant=bool(is_dormant))
-            if is_logged(envelope, self._replica):
+            item = OutboxItem(envelope=envelope, statement=statement)
+            if is_logged(envelope, self._replica) or self._is_given_up(statement):
                 self._forget(item)
             else:
                 found.append(item)
         return found
 
-    def lost_rejections(self, request: Request) -> list[OutboxItem]:
-        """Return this agent's rejections that apply to a request but are missing from the log."""
-        return [
-            item
-            for item in self.unlogged(with_dormant=True)
-            if (rejected := _find_rejected(item.statement, self._replica))
-            and _applies_to(request, rejected.request, item.statement)
-        ]
-
-    def withdraw_rejections(self, request: Request) -> None:
-        """Discard lost rejections of other requests whose files the signer has now knowingly approved."""
-        for item in self.lost_rejections(request):
-            rejected = _find_rejected(item.statement, self._replica)
-            earlier = rejected.request if rejected else None
-            if earlier and earlier.digest != request.digest and _has_all_files(request, earlier):
-                self._forget(item)
-
     def send(self, item: OutboxItem, transport: Transport) -> None:
-        """Submit a statement. A permanent error discards the statement, except for a rejection or receipt.
+        """Submit a statement. A permanent error discards the statement, except for an objection or receipt.
 
         Those two are kept, because a coordinator could otherwise hide them by claiming that they are invalid.
         """
@@ -109,21 +93,27 @@ class Outbox:
         try:
             transport.submit(item.envelope, list(attachments.values()))
         except QuorumsealError as error:
-            if not is_transient(error) and not isinstance(item.statement, Rejection | Receipt):
+            if not is_transient(error) and not isinstance(item.statement, Objection | Receipt):
                 self._forget(item)
             raise
 
     def resend(self, state: LogState, transport: Transport, *, at: datetime) -> bool:
         """Resend the statements that can still have an effect, and return whether any were sent."""
-        has_sent, in_flight = False, set[str]()
-        # A transient error stops the loop and delays all later statements, so send rejections first.
-        unarrived = self.unlogged(with_dormant=True)
-        for item in sorted(unarrived, key=lambda item: not _rejects_open(item.statement, state)):
+        has_sent = False
+        in_flight: set[str] = set()
+
+        # A transient error stops the loop and delays all later statements, so urgent objections go first.
+        for item in sorted(self.unlogged(), key=lambda item: not _is_urgent(item.statement, state)):
             statement = item.statement
             follows_its_request = isinstance(statement, Decision) and statement.request in in_flight
-            if not follows_its_request and not self._is_still_relevant(item, state, at):
-                self._handle_obsolete(item, at)
+            if not follows_its_request and not self._could_be_logged(item, state, at):
+                if not isinstance(statement, Objection):
+                    self._warn(
+                        f"Your {self.describe(item)} never reached the log, and it is too late to resend it."
+                    )
+                    self._forget(item)
                 continue
+
             in_flight.add(statement.digest)
             try:
                 self.send(item, transport)
@@ -134,25 +124,59 @@ class Outbox:
                 self._warn(f"The coordinator refused your {self.describe(item)} [{error.code_and_cause}].")
         return has_sent
 
-    def warn_about_unlogged(self, state: LogState) -> None:
+    def warn_about_unlogged(self, state: LogState, *, at: datetime) -> None:
         """Warn the signer about statements that are still missing from the log."""
         for item in self.unlogged():
-            if not isinstance(item.statement, Rejection):
+            if not isinstance(item.statement, Objection):
                 self._warn(f"Your {self.describe(item)} is not in the log yet. It will be sent again.")
-            elif item.statement.request in state.open_ceremonies:
+            elif self._could_be_logged(item, state, at):
                 self._warn(f"Your {self.describe(item)} is NOT in the log. Tell your colleagues directly.")
+            elif danger := self._find_danger(item.statement, state, at):
+                self._warn(
+                    f"Your {self.describe(item)} never reached the log, and {danger}. "
+                    "Tell your colleagues directly. If you no longer object, run:",
+                    command=forget_command(self._database.home, item.statement.digest),
+                )
+
+    def _find_danger(self, objection: Objection, state: LogState, at: datetime) -> str | None:
+        """Say why an objection that can no longer be logged still matters, or return None if it does not."""
+        stop = find_own_stop(self._database.home, objection.digest)
+        if stop is None or stop.release is None:
+            return None
+
+        product, _, version = stop.release.partition("@")
+        live = live_releases(product, version, state, self._replica, at=at)
+        ceremonies = ceremonies_of(self._replica, product, version)
+        opposed = [ceremony for ceremony in ceremonies if stop.opposes(ceremony.request)]
+        for ceremony in opposed:
+            is_approved_stop = ceremony.is_committed and not ceremony.request.action.releases
+            if is_approved_stop or ceremony.request in live:
+                return "the request was APPROVED"
+
+        if any(ceremony.ending is None for ceremony in opposed):
+            return "a request for it is open"
+        if opposed and opposed[-1].is_interrupted and at < opposed[-1].deadline:
+            return "the request can be resumed"
+        return None
+
+    def _is_given_up(self, statement: Statement) -> bool:
+        return (
+            isinstance(statement, Objection) and not stop_file(self._database.home, statement.digest).exists()
+        )
 
     def describe(self, item: OutboxItem) -> str:
         """Return a short description of a statement, such as ``approval of widget 1.0``."""
         return describe_statement(item.statement, self._replica)
 
-    def _is_still_relevant(self, item: OutboxItem, state: LogState, at: datetime) -> bool:
+    def _could_be_logged(self, item: OutboxItem, state: LogState, at: datetime) -> bool:
         statement, signed = item.statement, state.policy.signers_of(item.envelope)
         # Do not apply the time limit or the admission rules to a rejection. Otherwise, the coordinator could
         # get rid of the rejection by delaying it or by making it inadmissible.
         if isinstance(statement, Rejection):
             return statement.request in state.open_ceremonies
-        if not signed or at - statement.signed_at > MAX_OPEN_TIME:
+
+        is_outdated = at - statement.signed_at > MAX_OPEN_TIME and not isinstance(statement, Veto)
+        if not signed or is_outdated:
             return False
         try:
             check_admissible(
@@ -161,54 +185,6 @@ class Outbox:
         except QuorumsealError:
             return False
         return True
-
-    def _handle_obsolete(self, item: OutboxItem, at: datetime) -> None:
-        if rejected := _find_rejected(item.statement, self._replica):
-            self._follow_lost_rejection(item, rejected, at)
-        else:
-            self._warn(f"Your {self.describe(item)} never reached the log, and it is too late to resend it.")
-            self._forget(item)
-
-    def _follow_lost_rejection(self, item: OutboxItem, rejected: CeremonyState, at: datetime) -> None:
-        """Warn the signer about the rejected files after their request has ended without the rejection.
-
-        Depending on what happened to the files, this method also discards the rejection or marks it dormant.
-        """
-        request, signer = rejected.request, item.statement.signer
-        lost = f"Your {self.describe(item)} never reached the log"
-        of_version = self._replica.ceremonies_like(request)
-        ceremonies = [
-            candidate
-            for candidate in of_version
-            if _applies_to(candidate.request, request, item.statement)
-            and (candidate.ending is None or candidate.chain[-1].position >= rejected.chain[0].position)
-        ]
-        unaware = [candidate for candidate in ceremonies if not _has_reconsidered(item.statement, candidate)]
-        # A requester's cancellation does not warn later approvers, so it cannot replace another signer's
-        # rejection. It counts here only if the lost rejection is also a cancellation.
-        has_objection = signer in ceremonies[-1].objectors or (
-            is_cancellation(item.statement) and _has_reconsidered(item.statement, ceremonies[-1])
-        )
-        commits = [candidate.chain[-1].entry.at for candidate in unaware if candidate.is_committed]
-        is_dormant = False
-        if commits:
-            self._warn(f"{lost}, and the request was APPROVED. Tell your colleagues.")
-            if at - max(commits) >= _APPROVED_WARNING_PERIOD:
-                self._forget(item)
-        elif has_objection and _has_all_files(ceremonies[-1].request, request):
-            self._forget(item)  # The log now warns every later approver.
-        elif any(candidate.ending is None for candidate in unaware):
-            self._warn(f"{lost}, and the same files were requested again. Reject the open request too.")
-        elif (last := ceremonies[-1]) is of_version[-1] and last.is_interrupted and at < last.request.expires:
-            self._warn(f"{lost}. If the request is resumed, reject it again.")
-        else:
-            is_dormant = True
-            if not item.is_dormant:
-                self._warn(f"{lost}, and it is too late to resend it.")
-        if is_dormant != item.is_dormant:
-            self._database.run(
-                "UPDATE journal SET is_dormant = ? WHERE digest = ?", is_dormant, item.statement.digest
-            )
 
     def _forget(self, item: OutboxItem) -> None:
         self._database.run("DELETE FROM journal WHERE digest = ?", item.statement.digest)
@@ -222,48 +198,13 @@ def describe_statement(statement: Statement, history: Replica) -> str:
     kind = type(statement).__name__.lower()
     if isinstance(statement, Request):
         return f"{kind} for {statement.product} {statement.version}"
+    if isinstance(statement, Veto):
+        return f"{kind} of {statement.product} {statement.version}"
     state = history.find_ceremony(statement.request) if isinstance(statement, Decision) else None
     return f"{kind} of {state.request.product} {state.request.version}" if state else kind
 
 
-def _rejects_open(statement: Statement, state: LogState) -> bool:
-    return isinstance(statement, Rejection) and statement.request in state.open_ceremonies
-
-
-def _applies_to(request: Request, rejected: Request, rejection: Statement) -> bool:
-    """Return whether a signer's rejection of one request also objects to another request.
-
-    One shared file is enough, because an attacker could otherwise evade the rejection by adding a harmless
-    file. A cancellation applies to another request only if the coordinator resumed the requester's CI job,
-    in which case both requests have the same expiry.
-    """
-    if request.digest == rejected.digest:
-        return True
-    if (request.product, request.version) != (rejected.product, rejected.version):
-        return False
-    if is_cancellation(rejection) and (
-        request.signer == rejection.signer or request.expires != rejected.expires
-    ):
-        return False
-    if not rejected.action.releases:
-        return request.action is rejected.action
-    hashes = {artifact.digest.sha256 for artifact in rejected.artifacts}
-    return request.action.releases and any(artifact.digest.sha256 in hashes for artifact in request.artifacts)
-
-
-def _has_all_files(request: Request, rejected: Request) -> bool:
-    hashes = {artifact.digest.sha256 for artifact in request.artifacts}
-    return all(artifact.digest.sha256 in hashes for artifact in rejected.artifacts)
-
-
-def _has_reconsidered(rejection: Statement, ceremony: CeremonyState) -> bool:
-    """Return whether the signer of a lost rejection has rejected the given request, or approved it later."""
-    return any(
-        isinstance(decision, Rejection) or decision.signed_at > rejection.signed_at
-        for decision in (signed.decision for signed in ceremony.decisions)
-        if decision.signer == rejection.signer
-    )
-
-
-def _find_rejected(statement: Statement, history: Replica) -> CeremonyState | None:
-    return history.find_ceremony(statement.request) if isinstance(statement, Rejection) else None
+def _is_urgent(statement: Statement, state: LogState) -> bool:
+    if isinstance(statement, Rejection):
+        return statement.request in state.open_ceremonies
+    return isinstance(statement, Veto)

@@ -5,49 +5,149 @@ A malicious coordinator could drop a veto and abort its request, abort a revocat
 withhold a signed policy. The log would then contain no unconfirmed stop, and a script would conclude that
 its own stop holds.
 
-The directory ``stops`` has one file for each stop. Its name is the hash of the rejection, the hold or
-revocation request, or the policy, and its content is a description. Only the owner deletes such a file. If a
+The directory ``stops`` has one file for each stop. Its name is the hash of the objection, the hold or
+revocation request, or the policy, and its content is an ``OwnStop``. Only the owner deletes such a file. If a
 later decision replaced it, the coordinator could erase a lost veto by having its signer reject a decoy.
 """
 
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from enum import StrEnum
 from pathlib import Path
 
-from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
+import msgspec
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen, field
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import load_ceremony, release_name, request_in
 from quorumseal.replay.log_store import LogHistory, StoredEntry
+from quorumseal.replay.vetoes import is_cancellation
 from quorumseal.rules.termination import find_covering_stop
+from quorumseal.statements.notes import Veto
 from quorumseal.system.files import replace_file
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.replica import Replica
 
 
-def remember_stop(home: AgentHome, digest: str, description: str) -> None:
-    """Record that the owner has signed or submitted the rejection, request, or policy with this digest."""
+class StopKind(StrEnum):
+    """What the owner signed or submitted."""
+
+    VETO = "veto"
+    REJECTION = "rejection"
+    CANCELLATION = "cancellation"
+    REQUEST = "request"
+    """The owner requested or approved a hold or a revocation."""
+    POLICY = "policy"
+
+
+class OwnStop(Frozen):
+    """A remembered stop. Its release and its action are unknown if its request was not in the log."""
+
+    kind: StopKind
+    release: str | None = None
+    action: Action | None = None
+    at: datetime = field(default_factory=lambda: datetime.now(UTC))
+
+    def opposes(self, request: Request) -> bool:
+        """Return whether this objects to the same thing that a request asks for, whatever its files are."""
+        if self.kind is StopKind.REQUEST or self.release != release_name(request):
+            return False
+        if self.action is None or self.action.releases:
+            return request.action.releases
+        return request.action is self.action
+
+    def describe(self) -> str:
+        """Return a phrase that can follow the word "your"."""
+        if self.kind is StopKind.POLICY:
+            return f"policy change of {time_text(self.at)}"
+        if self.kind is not StopKind.REQUEST:
+            return f"{self.kind} of {self.release or 'a request'}"
+        if self.release is None:
+            return "approval of a request that was not in the log"
+        return f"request to {self.action} {self.release}"
+
+
+def stop_file(home: AgentHome, digest: str) -> Path:
+    return home.stops_directory / digest.removeprefix("sha256:")
+
+
+def forget_command(home: AgentHome, digest: str) -> str:
+    """Return the shell command with which the owner gives up a stop that has not taken effect."""
+    return f"rm {shell_quote(str(stop_file(home, digest)))}"
+
+
+def remember_stop(home: AgentHome, digest: str, stop: OwnStop) -> None:
+    """Record that the owner has signed or submitted the objection, request, or policy with this digest."""
     home.stops_directory.mkdir(exist_ok=True)
-    replace_file(str(home.stops_directory / digest.removeprefix("sha256:")), description.encode())
+    replace_file(str(stop_file(home, digest)), msgspec.json.encode(stop))
 
 
 def remember_statement(home: AgentHome, statement: Statement, history: Replica) -> None:
-    """Record a statement if it is a rejection, or if it requests or approves a hold or revocation."""
-    request = statement
+    """Record a statement if it is an objection, or if it requests or approves a hold or revocation."""
+    subject = _find_subject(statement, history)
+    if isinstance(statement, Veto):
+        kind = StopKind.VETO
+    elif isinstance(statement, Rejection):
+        kind = StopKind.CANCELLATION if is_cancellation(statement) else StopKind.REJECTION
+    elif subject is not None and subject.action.releases:
+        return
+    elif isinstance(statement, Request | Approval):
+        # If the request is unknown, the coordinator may be hiding that this approves a revocation.
+        kind = StopKind.REQUEST
+    else:
+        return
+
+    stop = OwnStop(kind=kind)
+    if subject is not None:
+        stop = OwnStop(kind=kind, release=release_name(subject), action=subject.action)
+    digest = statement.request if isinstance(statement, Approval) else statement.digest
+    remember_stop(home, digest, stop)
+
+
+def _find_subject(statement: Statement, history: Replica) -> Request | Veto | None:
+    """Return the statement that names the release, which for a decision is its request."""
+    if isinstance(statement, Request | Veto):
+        return statement
     if isinstance(statement, Decision) and (ceremony := history.find_ceremony(statement.request)):
-        request = ceremony.request
-    release = release_name(request) if isinstance(request, Request) else "a request"
-    if isinstance(statement, Rejection):
-        remember_stop(home, statement.digest, f"rejection of {release}")
-    elif isinstance(request, Request) and not request.action.releases:
-        remember_stop(home, request.digest, f"request to {request.action} {release}")
-    elif isinstance(request, Decision):  # The coordinator may be hiding that this approves a revocation.
-        remember_stop(home, request.request, "approval of a request that was not in the log")
+        return ceremony.request
+    return None
 
 
-def list_own_stops(home: AgentHome, history: LogHistory) -> dict[str, Path]:
-    """Return the file of each remembered stop by digest, except for unknown requests that were releases."""
-    files = {f"sha256:{file.name}": file for file in sorted(home.stops_directory.glob("[!.]*"))}
-    logged = (first for digest in files for first in history.find(index_keys.ceremony(digest))[:1])
-    releases = {request.digest for request in map(request_in, logged) if request.action.releases}
-    return {digest: file for digest, file in files.items() if digest not in releases}
+def find_own_stop(home: AgentHome, digest: str) -> OwnStop | None:
+    """Return a remembered stop, or None if there is none or the owner has deleted it."""
+    try:
+        return msgspec.json.decode(stop_file(home, digest).read_bytes(), type=OwnStop)
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError, msgspec.DecodeError):
+        reason = "Your agent cannot read its record of one of your vetoes or other stops"
+        next_step = "Ask your colleagues whether all of your stops took effect. If so, run:"
+        raise UserFacingError(
+            "home.damaged", reason, next_step, command=forget_command(home, digest)
+        ) from None
+
+
+def list_own_stops(home: AgentHome, history: LogHistory) -> dict[str, OwnStop]:
+    """Return the remembered stops by digest, except for unknown requests that turned out to be releases."""
+    stops = {}
+    for digest, stop in _read_stops(home):
+        entries = history.find(index_keys.ceremony(digest))
+        is_release = bool(entries) and request_in(entries[0]).action.releases
+        if not is_release:
+            stops[digest] = stop
+    return stops
+
+
+def _read_stops(home: AgentHome) -> Iterator[tuple[str, OwnStop]]:
+    for file in sorted(home.stops_directory.glob("[!.]*")):
+        digest = f"sha256:{file.name}"
+        if stop := find_own_stop(home, digest):
+            yield digest, stop
 
 
 def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
@@ -62,8 +162,9 @@ def find_effect(digest: str, history: LogHistory) -> StoredEntry | None:
     return None
 
 
-def find_lost_rejection(home: AgentHome, release: str, history: LogHistory) -> Path | None:
-    """Return the file of a rejection of ``PRODUCT@VERSION`` that the owner signed and the log lacks."""
-    stops = list_own_stops(home, history).items()
-    lost = (file for digest, file in stops if not history.find(index_keys.statement(digest)))
-    return next((file for file in lost if file.read_text() == f"rejection of {release}"), None)
+def find_lost_objection(home: AgentHome, request: Request, history: LogHistory) -> Path | None:
+    """Return the file of an objection to a request's version that the owner sent, and that the log lacks."""
+    for digest, stop in _read_stops(home):
+        if stop.opposes(request) and not history.find(index_keys.statement(digest)):
+            return stop_file(home, digest)
+    return None

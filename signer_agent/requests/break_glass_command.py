@@ -237,7 +237,7 @@ def _escalate(
     linked = send_request(agent, regular_draft) if regular_draft else regular.request if regular else None
     if linked and also and regular_review:
         approve_sent(agent, linked, also, regular_review, comment)
-        if not agent.is_air_gapped and linked.digest not in agent.state.open_ceremonies:
+        if not agent.is_air_gapped and not agent.is_open(linked):
             if not load_ceremony(agent.history, linked.digest).is_committed:
                 reason = (
                     f"No emergency was requested, because the request for {params.release} has just ended"

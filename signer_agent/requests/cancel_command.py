@@ -1,13 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal cancel``, which ends an open request without vetoing its version."""
+"""Implements ``quorumseal cancel``, which ends an open request without vetoing its version.
+
+A cancellation is a rejection with the note ``cancels``. The command signs one for an open request, or fails.
+"""
 
 from argparse import ArgumentParser
 from typing import Final
 
-from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
-from signer_agent.releases.release_argument import add_release_argument
-from signer_agent.review.rejection import cancel
-from signer_agent.signing.statements import read_text
+from quorumseal.errors import UserFacingError
+from quorumseal.replay.ceremony_state import CeremonyState
+from quorumseal.replay.escalation import escalates
+from signer_agent.releases.command_context import (
+    CommandContext,
+    StatementOptions,
+    add_statement_options,
+    open_context,
+)
+from signer_agent.releases.release_argument import (
+    add_release_argument,
+    request_option,
+    select_by_prefix,
+    select_only_group,
+)
+from signer_agent.review.objection_prompt import describe_signed
+from signer_agent.review.objections import (
+    check_not_ratification,
+    draft_rejection,
+    has_veto,
+    no_open_release_error,
+    sign_objections,
+)
+from signer_agent.signing.statements import attach_text, read_text
 
 ABOUT: Final = """\
 Cancel a request that you made, or that a CI job made on your behalf. If your
@@ -31,5 +54,61 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
+    reason = attach_text(options.reason)
+
     with open_context(options) as context:
-        return cancel(context, options, options.reason)
+        meant = _find_meant_requests(context, options)
+        cancelable = _choose_cancelable(context, options, meant)
+
+        # Canceling a regular request also ends its emergencies, so those need no cancellation of their own.
+        first = cancelable[0].request
+        chosen = [ceremony for ceremony in cancelable if not escalates(ceremony.request, first)]
+        drafts = [draft_rejection(context.agent, ceremony, reason, cancels=True) for ceremony in chosen]
+
+        logged = sign_objections(context, options, drafts, reason)
+        return context.finish(options.release, describe_signed(context.agent, drafts), objections=logged)
+
+
+def _find_meant_requests(context: CommandContext, options: Options) -> list[CeremonyState]:
+    """Return the named request, or the open release and its emergencies, or the signer's own open stop."""
+    release = options.release
+    if options.request is not None:
+        return [select_by_prefix(context.ceremonies(release), options.request)]
+
+    if groups := context.open_groups(release):
+        group = select_only_group(groups)  # This fails if several requests compete.
+        check_not_ratification(context, release)
+        return group
+
+    # Any request that is still open is a hold or a revocation.
+    for ceremony in context.ceremonies(release):
+        if not ceremony.ending and context.name in ceremony.request.requesters:
+            return [ceremony]
+    raise no_open_release_error(context, release)
+
+
+def _choose_cancelable(
+    context: CommandContext, options: Options, meant: list[CeremonyState]
+) -> list[CeremonyState]:
+    """Return the signer's own requests, or else those on which the signer has a veto."""
+    own_requests = [ceremony for ceremony in meant if context.name in ceremony.request.requesters]
+    if own_requests:
+        return own_requests
+
+    release = options.release
+    vetoable = [
+        ceremony for ceremony in meant if has_veto(context.agent, ceremony.request.action, release.product)
+    ]
+    if not vetoable:
+        context.check_open(meant[0])
+        reason = f"You cannot cancel {release}, because you did not request it and have no veto"
+        command = context.command(
+            f"reject {release.argument} {request_option(meant[0].request)} --reason TEXT"
+        )
+        raise UserFacingError(
+            "request.not_allowed", reason, "To reject it instead, run:", cause="cancel", command=command
+        )
+
+    if options.yes and options.request is None:
+        raise context.unnamed_error(vetoable[0], "cancel someone else's request")
+    return vetoable

@@ -48,7 +48,7 @@ from signer_agent.review.approving import approve
 from signer_agent.review.evidence import assign_file_names, gather_evidence, read_evidence
 from signer_agent.review.local_artifacts import ArtifactSources, LocalArtifacts, gather_files
 from signer_agent.review.log_findings import OTHER_REQUEST
-from signer_agent.review.rejection import has_veto
+from signer_agent.review.objections import has_veto
 from signer_agent.review.review import check_job_token
 from signer_agent.signing.statements import now
 
@@ -158,7 +158,7 @@ def choose_replaced(
         reason = f"{who} an open request for {ReleaseId.of(request)}, with other files or details"
         cancel = f"cancel {ReleaseId.of(request).argument} {request_option(request)}"
         next_step, command = "If that request is wrong, cancel it first:", context.command(cancel)
-        if not is_own and not has_veto(context.agent, first):
+        if not is_own and not has_veto(context.agent, request.action, request.product):
             next_step = (
                 f"Ask {request.on_behalf_of or request.signer} to cancel it. To compete with it instead:"
             )

@@ -14,11 +14,13 @@ from collections.abc import Sequence
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection
-from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import escalates
+from quorumseal.replay.vetoes import list_vetoes, lists_vetoes, veto_applies
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId, describe_requester
+from signer_agent.replica.own_stops import find_lost_objection
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.review import check_job_token
 
@@ -34,9 +36,10 @@ def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> Cer
     Raises:
         UserFacingError: There is no such request, or its files must not be reused.
     """
-    earlier = [found for found in ceremonies_of(agent.history, *release) if found.request.action.releases]
+    earlier = [found for found in agent.ceremonies(*release) if found.request.action.releases]
     regular = [ceremony for ceremony in earlier if ceremony.request.action is Action.RELEASE]
-    if approved := [ceremony for ceremony in regular if ceremony.is_committed]:
+    approved = [ceremony for ceremony in regular if ceremony.is_committed]
+    if approved and lists_vetoes(approved[-1].request, agent.history):
         return approved[-1]
     if not earlier:
         next_step = "List the files, or their directory, after the release."
@@ -45,11 +48,7 @@ def choose_reused_request(agent: Agent, release: ReleaseId, *, yes: bool) -> Cer
     if shipped := [ceremony for ceremony in earlier if ceremony.is_committed]:
         # A quorum has released these files despite all earlier objections, and no others can be ratified.
         files, since = {*shipped[-1].request.artifacts}, shipped[-1].chain[-1].position
-        earlier = [
-            own
-            for own in earlier
-            if {*own.request.artifacts} == files or (own.vetoed_by and _is_rejected(own, since))
-        ]
+        earlier = [ceremony for ceremony in earlier if set(ceremony.request.artifacts) == files]
     first = earlier[0]
     if obstacle := (
         _find_objection(agent, earlier, since)
@@ -78,10 +77,14 @@ def _find_objection(agent: Agent, earlier: Sequence[CeremonyState], since: int) 
 
     A rejection counts if it is after the log position ``since``, and does not oppose only an emergency.
     """
+    vetoes = list_vetoes(agent.history, *ReleaseId.of(earlier[0].request))
+    new_vetoes = [veto for veto in vetoes if veto.stored.position > since]
+
     for ceremony in earlier:
         request = ceremony.request
         is_escalation = any(escalates(request, other.request) for other in earlier)
-        if (_is_rejected(ceremony, since) and not is_escalation) or agent.outbox.lost_rejections(request):
+        is_opposed = _is_rejected(ceremony, since) or any(veto_applies(veto, request) for veto in new_vetoes)
+        if (is_opposed and not is_escalation) or find_lost_objection(agent.home, request, agent.history):
             return "a request for this version was rejected or canceled"
         if set(request.artifacts) != set(earlier[0].request.artifacts):
             return "the requests for this version list different files"

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
@@ -20,7 +20,9 @@ from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
     ReleaseId,
+    RequestIdOption,
     add_release_argument,
+    add_request_option,
     describe_request,
     request_option,
 )
@@ -44,6 +46,7 @@ from signer_agent.review.approval import (
     draft_checked_approval,
     obtain_consent,
 )
+from signer_agent.review.approving import approve
 from signer_agent.review.emergency import is_awaited
 from signer_agent.review.local_artifacts import ArtifactSources, LocalArtifacts
 from signer_agent.review.review import Review, review_ceremony, review_request
@@ -58,7 +61,7 @@ requested it, this command approves that request.
   quorumseal revoke widget@1.0 --reason 'It deletes the cache.'"""
 
 
-class Options(NewRequestOptions, ReleaseArgument):
+class Options(NewRequestOptions, ReleaseArgument, RequestIdOption):
     """The options of ``quorumseal revoke``."""
 
     all_files: bool
@@ -67,6 +70,7 @@ class Options(NewRequestOptions, ReleaseArgument):
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument("--all-files", action="store_true", help="include files shared with other releases")
+    add_request_option(parser)
     add_request_options(parser, reason_help="what is wrong with the release", requires_reason=True)
 
 
@@ -77,6 +81,9 @@ def run(options: Options) -> int:
 def request_stop(options: Options, action: Action) -> int:
     """Request a revocation or a hold, depending on ``action``, and return the command's exit code."""
     with open_context(options) as context:
+        if options.request is not None:
+            return _approve_named(context, options, action)
+
         params = RequestParams(
             action=action,
             release=options.release,
@@ -96,6 +103,21 @@ def request_stop(options: Options, action: Action) -> int:
             return [review for review in find_joinable() if review.request.digest in started]
 
         return submit_request(context, params, LocalArtifacts(), options, find_simultaneous)
+
+
+def _approve_named(context: CommandContext, options: Options, action: Action) -> int:
+    """Approve the request that ``--request`` names, even if it has other files or warnings."""
+    if options.no_approve or options.all_files or options.ticket or options.deadline:
+        reason = "--request approves an existing request, so it accepts no options for a new one"
+        raise UserFacingError("usage.arguments", reason, "Omit --request, or omit those options.")
+
+    (named,) = context.choose_group(options.release, options.request)
+    if named.request.action is not action:
+        reason = f"Nothing was signed, because that request is for {describe_request(named.request)}"
+        raise UserFacingError("usage.arguments", reason, "Omit --request.", cause="request")
+
+    context.check_open(named)
+    return approve(context, [named], ArtifactSources(), ApprovalOptions.of(options))
 
 
 def _find_joinable(context: CommandContext, draft: Request) -> list[Review]:
@@ -157,7 +179,7 @@ def _join(
             agent.sync()
         if _is_approved(context, digests):
             break
-    if not _is_approved(context, digests) and (may_request or not is_approver):
+    if may_request and not _is_approved(context, digests):
         own = find_same_request(agent, params, draft.request) or send_request(agent, draft)
         agent.resend(own)  # The request of an earlier run may not have reached the log.
         digests.append(own.digest)

@@ -47,7 +47,7 @@ from signer_agent.review.approval import (
 )
 from signer_agent.review.local_artifacts import LocalArtifacts, check_approvable
 from signer_agent.review.log_findings import OTHER_REQUEST
-from signer_agent.review.rejection import draft_rejection
+from signer_agent.review.objections import draft_rejection
 from signer_agent.review.review import Review, review_request
 from signer_agent.signing.statements import check_draft, now, sign_and_send, sign_draft, with_digest
 
@@ -171,7 +171,7 @@ def without_replaced(review: Review, params: RequestParams) -> Review:
 def cancel_replaced(agent: Agent, params: RequestParams) -> None:
     """Cancel the signer's own open requests that a new request replaces."""
     for ceremony in params.replaces:
-        if ceremony.request.digest in agent.state.open_ceremonies:
+        if agent.is_open(ceremony.request):
             sign_and_send(agent, draft_rejection(agent, ceremony, None, cancels=True))
 
 

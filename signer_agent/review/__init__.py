@@ -8,5 +8,6 @@ the log. ``inspection`` passes the files and the requester's ``evidence`` to the
 their contents, and ``diff`` shows what changed since the previous release.
 
 ``approval`` asks for confirmation, and then signs an approval that records exactly the findings that the
-signer saw. ``rejection`` signs a rejection, which does not require a review.
+signer saw. ``objections`` signs vetoes, rejections, and cancellations, which need no review, and
+``objection_prompt`` explains their effects.
 """

@@ -92,7 +92,7 @@ def approve(
         subject = f"{release} as a regular release"
     else:
         sign_approval(agent, draft, review, comment)
-    forget_reviewed(context, request)
+    forget_reviewed(context, release)
     more = {"findings": plain(review.findings), "targets": plain(publication_targets(agent, request))}
     result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
     return context.finish(release, result, more, requests=[request.digest])

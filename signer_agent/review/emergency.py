@@ -93,7 +93,7 @@ def draft_regular_approval(
     request, rule = regular.request, agent.state.policy.find_rule(Action.RELEASE, emergency.product)
     is_logged = bool(agent.history.find(index_keys.statement(request.digest)))
     is_excluded = context.name in request.requesters and not (rule and rule.requester_counts)
-    has_ended = is_logged and request.digest not in agent.state.open_ceremonies
+    has_ended = is_logged and not agent.is_open(request)
     if is_excluded or has_ended or not roles_in_quorum(agent, request) or approved_roles(agent, request):
         return None
     why = "The regular request has a waiver or a lift that the emergency lacks"
@@ -191,6 +191,9 @@ def choose_emergency(context: CommandContext, group: Sequence[CeremonyState]) ->
 
 def is_awaited(context: CommandContext, ceremony: CeremonyState) -> bool:
     """Return whether an open request still needs approvals, and the signer could give one."""
+    if not context.agent.is_open(ceremony.request):
+        return False
+
     invited = invited_approvers(ceremony, context.agent.state).values()
     is_invited = any(context.name in names for names in invited)
     return is_invited and not approved_roles(context.agent, ceremony.request)

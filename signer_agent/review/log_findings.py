@@ -22,6 +22,7 @@ from quorumseal.record.finding_types import (
     BY_MACHINE,
     COLLEAGUE_WARNED,
     DISCARDED,
+    MAX_DETAILS,
     Finding,
     claim,
     critical,
@@ -32,7 +33,7 @@ from quorumseal.record.finding_types import (
 from quorumseal.record.severity import Severity
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.escalation import can_escalate, has_link
-from quorumseal.replay.vetoes import is_cancellation
+from quorumseal.replay.vetoes import LoggedVeto, is_cancellation, veto_applies
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.notes import Unreadable
 from quorumseal.statements.policy_settings import settings_of
@@ -41,7 +42,7 @@ from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
 
 OTHER_REQUEST: Final = "other-request"
-REJECTED_BY_YOU: Final = "rejected-by-you"
+VETOED: Final = "vetoed-version"
 _LOOKALIKE_CHARACTERS: Final = str.maketrans("oli_-+", "011...")
 
 
@@ -59,10 +60,12 @@ class RequestContext(Frozen):
     """The product's most recently released versions, from newest to oldest."""
     sharing_versions: tuple[str, ...] = ()
     """For a revocation or hold, the other released versions that contain any of the same files."""
+    vetoes: tuple[LoggedVeto, ...] = ()
+    """The vetoes of this version, including those of only its emergencies, oldest first."""
     vetoed_versions: tuple[str, ...] = ()
     """The other versions for which one of the same files was vetoed."""
     unlogged_objector: str | None = None
-    """This signer's name, if they signed a rejection of these files that never reached the log."""
+    """This signer's name, if they signed an objection to this version that never reached the log."""
     is_discarded: bool = False
     """Whether a recovery discarded a decision on this version, which no quorum has decided on since."""
 
@@ -78,12 +81,15 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
             yield from _find_rejections(ceremony)
             yield from _find_early_end(ceremony, at)
     if name := context.unlogged_objector:
-        yield critical(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
+        yield critical(
+            "rejected-by-you", f"{name} rejected this version, but that rejection is not in the log"
+        )
     if request.waivers:
         yield warning("waiver", f"The request waives these checks: {names_text(sorted(request.waivers))}")
     if not request.action.releases:
         yield from _find_affected_releases(request, context)
         return
+    yield from _find_vetoes(request, context)
     if context.is_discarded:
         yield DISCARDED
     if context.vetoed_versions:
@@ -116,6 +122,61 @@ def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
         yield warning("look-alike-name", f"{count_text(len(odd), 'file name')} could be misread", odd)
 
 
+def _find_vetoes(request: Request, context: RequestContext) -> Iterator[Finding]:
+    """Yield one finding for each person who vetoed the version, so that nobody can bury another's reason."""
+    for name in sorted({veto.signer for veto in context.vetoes}):
+        vetoes = [veto for veto in context.vetoes if veto.signer == name]
+        yield _judge_vetoes(name, vetoes, request, context)
+
+
+def _judge_vetoes(
+    name: str, vetoes: Sequence[LoggedVeto], request: Request, context: RequestContext
+) -> Finding:
+    """Return the finding for one person's vetoes.
+
+    A veto that applies is at least a warning, even if all files are new, because the coordinator may have
+    hidden the real request until after the veto. It is critical unless the request looks like an honest fix.
+    """
+    reasons = _read_reasons(vetoes, context)
+    shows_every_reason = len(reasons) <= MAX_DETAILS and MISSING_TEXT not in reasons
+    has_old_files = _was_requested_before(vetoes[-1], request, context)
+
+    if not any(veto_applies(veto, request) for veto in vetoes):
+        message = f"{name} vetoed only emergency releases of this version"
+        if has_old_files or not shows_every_reason:
+            return warning("rejected-before", message, reasons)
+        return unchecked("rejected-other-files", message, reasons)
+
+    vetoed = f"{name} vetoed this version"
+    if not shows_every_reason:
+        return critical(VETOED, f"{vetoed}, for reasons that may not all be shown. Ask {name}", reasons)
+    if request.action is Action.BREAK_GLASS:
+        return critical(VETOED, f"{vetoed}, and this emergency would release it", reasons)
+    if has_old_files:
+        return critical(VETOED, f"{vetoed}, and some of these files have not changed since", reasons)
+    return warning(VETOED, f"{vetoed}. Ask {name} whether these files fix the problem", reasons)
+
+
+def _read_reasons(vetoes: Sequence[LoggedVeto], context: RequestContext) -> list[str]:
+    """Return the distinct reasons of some vetoes, each on one line."""
+    attached = AttachmentSet(context.attachments)
+    texts = (attached.text(veto.reason) for veto in vetoes)
+    return list(dict.fromkeys(_as_one_line(text) for text in texts if text))
+
+
+def _as_one_line(text: str) -> str:
+    return normalize("NFC", " ".join(text.split()))
+
+
+def _was_requested_before(veto: LoggedVeto, request: Request, context: RequestContext) -> bool:
+    """Return whether any file of a request was already part of a request when a veto was logged."""
+    hashes = {file.digest for file in request.artifacts}
+    earlier = (
+        ceremony for ceremony in context.ceremonies if ceremony.chain[0].position < veto.stored.position
+    )
+    return any(file.digest in hashes for ceremony in earlier for file in ceremony.request.artifacts)
+
+
 def _find_missing_texts(ceremony: CeremonyState, context: RequestContext) -> Iterator[Finding]:
     notes = ceremony.notes
     if isinstance(notes, Unreadable):  # The review has its own finding for this.
@@ -139,8 +200,6 @@ def _find_early_end(ceremony: CeremonyState, at: datetime) -> Iterator[Finding]:
 
 
 def _find_unusual_emergency(request: Request, ceremonies: Sequence[CeremonyState]) -> Iterator[Finding]:
-    if (request.notes or {}).get("vetoes"):
-        yield critical("vetoed-version", "This emergency would release a version that was vetoed")
     earlier = takewhile(lambda ceremony: ceremony.request.digest != request.digest, ceremonies)
     regular = (ceremony.request for ceremony in earlier if not ceremony.ending)
     if not has_link(request) and any(can_escalate(request, other) for other in regular):
@@ -189,7 +248,7 @@ def _find_other_requests(request: Request, context: RequestContext) -> Iterator[
         yield warning("other-release", "This version was already released with different files")
     elif any(ceremony.ending is None for ceremony in differing):
         yield warning(OTHER_REQUEST, "Another open request for this version has different files")
-    elif differing:
+    elif differing and not context.vetoes:  # After a veto, the other files may have been a decoy.
         message = "An earlier request for this version had different files"
         yield fact("earlier-request", message)
 
@@ -211,9 +270,11 @@ def _find_earlier_rejections(
     hashes = {subject.digest for subject in request.artifacts}
     shares_files = any(subject.digest in hashes for subject in earlier.request.artifacts)
     for decision in (signed.decision for signed in earlier.decisions):
+        if decision.signer in earlier.vetoed_by:
+            continue  # A veto has a finding of its own.
         if isinstance(decision, Rejection) and decision.signer in earlier.objectors:
             reason = attached.reason(decision)
-            details = (normalize("NFC", " ".join(reason.split())),) if reason else ()
+            details = (_as_one_line(reason),) if reason else ()
             verb = "canceled" if is_cancellation(decision) else "rejected"
             message = f"{decision.signer} {verb} an earlier request for this version"
             if shares_files or reason in (MISSING_TEXT, UNREADABLE_TEXT):

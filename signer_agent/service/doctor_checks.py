@@ -18,7 +18,6 @@ from quorumseal.cli.doctor_results import (
 )
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
@@ -30,7 +29,7 @@ from quorumseal.policy.fingerprints import fingerprint
 from quorumseal.policy.policy_warnings import RENEWAL_NOTICE, find_jobs_without_account
 from quorumseal.policy.threshold_keys import find_unaccepted
 from quorumseal.release_key.policy_receipts import fetch_unconfirmed_keys
-from quorumseal.statements.notes import require_readable
+from quorumseal.statements.notes import Objection, require_readable
 from quorumseal.statements.policy_settings import threshold_keys_of
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -110,8 +109,8 @@ def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:
 def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
     for item in agent.outbox.unlogged():
         message = f"Your {agent.outbox.describe(item)} is not in the log"
-        if isinstance(item.statement, Rejection):
-            advice = "Tell your colleagues directly that you rejected the request, and notify the operator."
+        if isinstance(item.statement, Objection):
+            advice = "Tell your colleagues directly that you object, and notify the operator."
             yield failed_check(message, advice)
         else:
             advice = "Your agent resends it with every command. If the problem persists, notify the operator."

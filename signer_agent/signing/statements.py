@@ -66,7 +66,9 @@ def sign_and_send(
 def sign_draft(agent: Agent, draft: Statement, *, about: Request | None = None) -> Envelope:
     """Sign a draft without changing it. For an approval, ``about`` must be the request being approved."""
     _check_demo_flag(agent, draft)
-    return sign_payload(write_payload(draft, _subjects_of(draft, about)), agent.open_signing_key())
+    envelope = sign_payload(write_payload(draft, _subjects_of(draft, about)), agent.open_signing_key())
+    agent.newly_signed.append(envelope)
+    return envelope
 
 
 def _check_demo_flag(agent: Agent, draft: Statement) -> None:

@@ -41,7 +41,7 @@ from quorumseal.rules.bundle_builder import make_bundle, make_status
 from quorumseal.rules.proposals import Proposal, build_signed_policy, sign_proposal
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from quorumseal.statements.attachments import SALT_BYTES, Attachment
-from quorumseal.statements.notes import DecisionNotes, KeyBlock, RequestNotes, require_readable
+from quorumseal.statements.notes import DecisionNotes, KeyBlock, RequestNotes, Veto, require_readable
 from quorumseal.statements.policy_settings import AgentKey, PolicySettings
 from tests.harness.documents import (
     DAY,
@@ -235,6 +235,24 @@ class InMemoryOrg:
         self.submit(rejection(by, asked, self.now, roles))
         return asked
 
+    def signed_veto(self, by: str = "carol", why: str = "Malware.", **changes: Any) -> Envelope:
+        """Return a signed veto of widget 1.0, without submitting it."""
+        veto = Veto(
+            signer=owner(by),
+            signed_at=self.now,
+            first_policy=self.state.policy.lineage[0],
+            product="widget",
+            version="1.0",
+            action=Action.RELEASE,
+            reason=self.attach(why),
+        )
+        return sign(replace(veto, **changes), by)
+
+    def veto(self, by: str = "carol", why: str = "Malware.", **changes: Any) -> Statement:
+        """Advance the clock by a minute, and submit a veto of widget 1.0."""
+        self.now += MINUTE
+        return self.submit(self.signed_veto(by, why, **changes))
+
     def cancel(self, asked: Request, by: str) -> Request:
         self.submit(rejection(by, asked, self.now, ROLES, notes=DecisionNotes(cancels=True).to_json()))
         return asked
@@ -384,7 +402,8 @@ class InMemoryOrg:
         """Return the release record for this version of widget."""
         cases = ceremonies_of(self.store, "widget", version)
         at_hand = {
-            digest: self.attachments[digest] for digest in digests_to_read(cases) & self.attachments.keys()
+            digest: self.attachments[digest]
+            for digest in digests_to_read(cases, self.store) & self.attachments.keys()
         }
         return make_record(cases, self.state, self.store, at_hand, at=self.now)
 

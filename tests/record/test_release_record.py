@@ -186,7 +186,7 @@ def test_a_request_record_lists_its_requester_files_evidence_and_approvals_by_ro
     assert [digest.name for digest in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
     assert (record.verdict.critical_count, record.verdict.until) == (1, START + 3 * DAY)
     assert record.awaits("dan")
-    assert evidence.attachment not in digests_to_read([org.ceremony_state_of(request)])
+    assert evidence.attachment not in digests_to_read([org.ceremony_state_of(request)], org.store)
 
 
 def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:

@@ -21,14 +21,14 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.policy import Action, Policy
+from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.release_key.signatures import certificate_message, messages_of
 from quorumseal.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign, find_release_key
-from quorumseal.replay.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
+from quorumseal.replay.ceremony_state import load_ceremony
 from quorumseal.replay.log_state import find_witnessed_status
-from quorumseal.replay.log_store import LogHistory
+from quorumseal.replay.vetoes import lists_vetoes
 from quorumseal.rpc.v1 import coordinator_pb2 as wire
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.statements.policy_settings import ThresholdKey, agent_keys_of, threshold_keys_of
@@ -36,7 +36,7 @@ from quorumseal.threshold.acceptance import check_accepted
 from quorumseal.threshold.frost import Nonces, SigningRound
 from signer_agent.agent import Agent
 from signer_agent.release_key.threshold.share_files import KeyShare, ShareFiles
-from signer_agent.replica.own_stops import find_lost_rejection
+from signer_agent.replica.own_stops import find_lost_objection
 
 MAX_NONCE_AGE: Final = timedelta(seconds=10)
 
@@ -61,16 +61,6 @@ class _Attempt(Frozen, eq=False):
 def _randomness(size: int) -> bytes:
     """Return random bytes. The clocks make them differ even if the system's generator was rolled back."""
     return sha512(os.urandom(64) + b"%d %d" % (time.time_ns(), time.perf_counter_ns())).digest()[:size]
-
-
-def _was_overtaken(release: CeremonyState, history: LogHistory) -> bool:
-    """Return whether another request for some of the same files was vetoed after this one was made."""
-    request, files = release.request, {file.digest for file in release.request.artifacts}
-    return any(
-        other.vetoed_by and not files.isdisjoint(file.digest for file in other.request.artifacts)
-        for other in ceremonies_of(history, request.product, request.version)
-        if other.request.action is Action.RELEASE and other.chain[-1].position > release.chain[0].position
-    )
 
 
 class KeyShareHolder:
@@ -140,9 +130,9 @@ class KeyShareHolder:
         require(
             validity_of(release, state, history, at=at).condition is Validity.GOOD, "share.release_invalid"
         )
-        if file := find_lost_rejection(self._agent.home, release.release, history):
+        if file := find_lost_objection(self._agent.home, release.request, history):
             raise QuorumsealError("share.rejected", file=str(file))
-        require(not _was_overtaken(release, history), "share.release_invalid")
+        require(lists_vetoes(release.request, history), "share.release_invalid")
         check_may_sign(public, release.ceremony, state.policy, for_demo=share.is_demo)
         check_accepted(release.ceremony, policies, state.blocked)
         # Without a recent status, the coordinator could be hiding a revocation of any age.

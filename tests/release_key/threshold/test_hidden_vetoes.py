@@ -65,7 +65,7 @@ def test_a_holder_refuses_a_release_whose_veto_never_reached_the_log_even_after_
     assert (refusal(site, request, "eng-1"), refusal(site, request)) == (None, "share.rejected")
     org.wait(8 * DAY)
     assert refusal(site, org.commit(version="2.0")) is None
-    assert site.agent("bea").outbox.unlogged(with_dormant=True) == []
+    assert site.agent("bea").outbox.unlogged() == []
     assert refusal(site, request) == "share.rejected"
 
 

@@ -159,7 +159,9 @@ class PhoneRelay:
     def record(self, asked: Request) -> ReleaseRecord:
         with self.host.log() as (state, history):
             cases = ceremonies_of(history, asked.product, asked.version)
-            return make_record(cases, state, history, self.host.attachments(digests_to_read(cases)), at=now())
+            return make_record(
+                cases, state, history, self.host.attachments(digests_to_read(cases, history)), at=now()
+            )
 
     def accepted_warnings(self, asked: Request) -> set[str]:
         """Return the codes of the warnings that pia accepted, according to the record."""

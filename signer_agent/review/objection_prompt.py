@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells a signer what their objections will and will not stop. Nothing here affects what is signed."""
+
+from collections.abc import Sequence
+
+from quorumseal.kernel.ceremony import SignedDecision
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.record.severity import Severity
+from quorumseal.replay.ceremony_state import load_ceremony
+from quorumseal.replay.escalation import stops_emergency
+from quorumseal.replay.vetoes import is_cancellation, is_veto, veto_applies
+from quorumseal.rules.version_conflicts import live_releases
+from quorumseal.statements.attachments import Attachment
+from quorumseal.statements.notes import Objection, Veto
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.summary_line import request_line, verdict_line
+from signer_agent.agent import Agent
+from signer_agent.releases.command_context import CommandContext
+from signer_agent.releases.release_argument import (
+    ReleaseId,
+    describe_request,
+    describe_requester,
+    describe_vetoed,
+    request_option,
+)
+from signer_agent.releases.release_history import find_shared_files
+from signer_agent.review.approval import approved_roles
+from signer_agent.signing.statements import now
+
+
+def draw_prompt(
+    context: CommandContext, release: ReleaseId, drafts: Sequence[Objection], reason: Attachment | None
+) -> None:
+    """Draw the state of the release, the effects of the objections, and one question for each of them."""
+    _draw_state(context, release)
+    if reason is not None:
+        context.screen.quote(reason.content.decode())
+    context.screen.line()
+
+    first = drafts[0]
+    if isinstance(first, Veto) or _request_of(context.agent, first).action.releases:
+        _draw_surviving_releases(context, release, drafts)
+        _draw_other_requests(context, release, drafts)
+    elif is_cancellation(first):
+        _draw_other_approvals(context, _request_of(context.agent, first))
+
+    for draft in drafts:
+        if isinstance(draft, Veto):
+            _draw_veto_question(context, release, draft)
+        else:
+            _draw_rejection_question(context, draft)
+
+
+def describe_signed(agent: Agent, objections: Sequence[Objection]) -> str:
+    """Return a sentence such as ``You vetoed widget 1.0.``."""
+    phrases = []
+    for objection in objections:
+        if isinstance(objection, Veto):
+            phrases.append(f"vetoed {describe_vetoed(objection)}")
+        else:
+            verb = "canceled the request for" if is_cancellation(objection) else "rejected"
+            phrases.append(f"{verb} {describe_request(_request_of(agent, objection))}")
+    return f"You {names_text(dict.fromkeys(phrases))}."
+
+
+def _draw_state(context: CommandContext, release: ReleaseId) -> None:
+    if not context.agent.ceremonies(*release):
+        context.screen.say(Severity.WARNING, f"Your log has no request for {release}. Check the spelling.")
+        return
+
+    record = context.record(release)
+    for request in record.open_requests:
+        context.screen.say(*request_line(record, request, context.viewer))
+    if not record.open_requests:
+        context.screen.say(*verdict_line(record, context.viewer))
+
+
+def _draw_surviving_releases(
+    context: CommandContext, release: ReleaseId, drafts: Sequence[Objection]
+) -> None:
+    """Warn about every approved release of the version, because no objection takes back a bundle."""
+    agent = context.agent
+    for approved in live_releases(*release, agent.state, agent.history, at=now()):
+        kind = "break-glass" if approved.action is Action.BREAK_GLASS else "regular"
+        text = f"The bundle of the {kind} release stays valid."
+        if any(_stops(agent, draft, approved) for draft in drafts):
+            text += " This stops any delivery that has not started."
+        context.screen.say(Severity.WARNING, text)
+
+
+def _draw_other_requests(context: CommandContext, release: ReleaseId, drafts: Sequence[Objection]) -> None:
+    """Say what happens to each open release request that gets no question of its own."""
+    answered = {draft.request for draft in drafts if isinstance(draft, Rejection)}
+    for ceremony in context.agent.ceremonies(*release):
+        request = ceremony.request
+        if ceremony.ending or request.digest in answered or not request.action.releases:
+            continue
+
+        which = f"the request for {describe_request(request)} by {describe_requester(request)}"
+        if any(_stops(context.agent, draft, request) for draft in drafts):
+            context.screen.say(Severity.FACT, f"This ends {which}.")
+        else:
+            context.screen.say(Severity.WARNING, f"This does not end {which}.")
+
+
+def _draw_other_approvals(context: CommandContext, canceled: Request) -> None:
+    """Warn that the signer still supports a colleague's request for the same hold or revocation."""
+    for ceremony in context.ceremonies(ReleaseId.of(canceled)):
+        other = ceremony.request
+        is_parallel = other != canceled and other.action is canceled.action and not ceremony.ending
+        if is_parallel and approved_roles(context.agent, other):
+            text = f"This does not withdraw your approval of the same request by {other.signer}."
+            context.screen.say(Severity.WARNING, text)
+
+
+def _draw_veto_question(context: CommandContext, release: ReleaseId, veto: Veto) -> None:
+    screen = context.screen
+    ceremonies = context.agent.ceremonies(*release)
+
+    sharing: set[str] = set()
+    for ceremony in ceremonies:
+        sharing.update(find_shared_files(context.agent, ceremony.request))
+    if sharing:
+        versions = f"{release.product} {names_text(sorted(sharing))}"
+        screen.say(Severity.WARNING, f"Some of these files are also in {versions}, which your veto spares.")
+
+    if veto.action is Action.BREAK_GLASS:
+        screen.line(f"Veto {describe_vetoed(veto)}? That does not stop a regular release.")
+        return
+
+    still_open = (ceremony.request for ceremony in ceremonies if not ceremony.ending)
+    if emergencies := [request for request in still_open if request.action is Action.BREAK_GLASS]:
+        arguments = f"reject {release.argument} {request_option(emergencies[0])} --reason TEXT"
+        screen.command("To object only to the emergency instead:", context.command(arguments))
+    screen.line(
+        f"Veto {release}? It can then ship only if the approvers of a new request override your veto."
+    )
+
+
+def _draw_rejection_question(context: CommandContext, rejection: Rejection) -> None:
+    screen = context.screen
+    ceremony = load_ceremony(context.agent.history, rejection.request)
+    subject = describe_request(ceremony.request)
+    whose = f"requested by {describe_requester(ceremony.request)}"
+
+    if is_cancellation(rejection) and context.name in ceremony.request.requesters:
+        screen.line(f"Cancel your request for {subject}?")
+    elif is_cancellation(rejection):
+        screen.line(f"Cancel {subject}, {whose}? This is not a veto of the version.")
+    elif is_veto(SignedDecision(decision=rejection, key=context.agent.listed_key()), ceremony.ceremony):
+        screen.line(f"Reject {subject}, {whose}? This ends the request.")
+    else:
+        screen.say(Severity.WARNING, "You cannot veto the request below, so others can still approve it.")
+        screen.line(f"Reject {subject}, {whose}? You cannot approve it later.")
+
+
+def _stops(agent: Agent, objection: Objection, other: Request) -> bool:
+    """Return whether an objection stops a request that it does not name."""
+    if isinstance(objection, Veto):
+        return veto_applies(objection, other)
+    return is_cancellation(objection) and stops_emergency(_request_of(agent, objection), other, agent.history)
+
+
+def _request_of(agent: Agent, rejection: Rejection) -> Request:
+    return load_ceremony(agent.history, rejection.request).request
