@@ -20,8 +20,13 @@ publish:
     - |
       build=$CI_API_V4_URL/projects/acme%2Fwidget/jobs/artifacts/$CI_COMMIT_TAG/raw/dist
       for name in $FILES; do
-        curl --header @- --fail --silent --show-error --location --create-dirs \
-          --output "dist/$name" "$build/$name?job=build" <<<"JOB-TOKEN: $CI_JOB_TOKEN"
+        # GitLab can redirect to its object storage. With --location, curl would send the token there too.
+        redirect=$(curl --header @- --fail --silent --show-error --create-dirs --write-out '%{redirect_url}' \
+          --output "dist/$name" "$build/$name?job=build" <<<"JOB-TOKEN: $CI_JOB_TOKEN")
+        if [ -n "$redirect" ]; then
+          curl --config - --fail --silent --show-error --globoff --location --proto =http,https \
+            --output "dist/$name" <<<"url = \"$redirect\""
+        fi
       done
     - mkdir approval
     - VERSION=$CI_COMMIT_TAG ARTIFACTS=dist ALLOW_BREAK_GLASS=false bash /opt/quorumseal/verify.sh approval
