@@ -51,27 +51,40 @@ services:
     logging:
       driver: none # The output contains the invitations.
 
-  # This service runs the operator's commands, even while the coordinator is stopped: docker compose run --rm operator ...
+  # The script as-coordinator uses this service, even while the coordinator is stopped. Do not mount a directory of the
+  # server here, because the coordinator's settings can name programs that this service runs.
   operator:
     <<: *quorumseal
     profiles: [setup]
-    volumes: ["state:/var/lib/quorumseal", "published:/published", "/srv/backups:/srv/backups"]
-    working_dir: /srv/backups
     logging:
-      driver: none # The output can contain invitations.
+      driver: none # The output can contain invitations and keys.
 
-  # Caddy cannot read the volume `state`, which contains the coordinator's keys and the unreleased artifacts.
+  # This service opens the published files for Caddy. A compromised coordinator can put symbolic links among those
+  # files, so this container must have no secrets.
+  bundles:
+    image: caddy:2 # In production, pin this image by its digest.
+    command: [caddy, file-server, --root, /published, --listen, ":8080"]
+    user: "65534:65534"
+    volumes: ["published:/published:ro"]
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [NET_BIND_SERVICE] # The program has this file capability, and Linux refuses to start it otherwise.
+    security_opt: ["no-new-privileges:true"]
+    pids_limit: 256
+    restart: unless-stopped
+
+  # Caddy has the site's private keys, and reads no file of the coordinator. Do not mount another socket here, because
+  # the coordinator could replace the dashboard's socket with a link to it.
   caddy:
     image: caddy:2 # In production, pin this image by its digest.
     environment:
       HOST: ${HOST}
       PASSWORD_HASH: ${PASSWORD_HASH:?Set PASSWORD_HASH in .env}
-      PUBLISHED: /published
+      BUNDLES: bundles:8080
       DASHBOARD: unix//dashboard/socket
     ports: ["80:80", "443:443"]
     volumes:
       - ./Caddyfile:/etc/caddy/Caddyfile:ro
-      - published:/published:ro
       - dashboard:/dashboard:ro
       - certificates:/data
     group_add: ["10001"] # Only the coordinator's user and group can connect to the dashboard's socket.
