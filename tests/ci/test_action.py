@@ -31,6 +31,7 @@ from tests.harness.documents import DAY, HOUR
 from tests.harness.documents import GOOD as ARTIFACT
 from tests.harness.grpc_org import now
 from tests.harness.in_memory_org import SETTINGS, InMemoryOrg, witnessed_log
+from tests.harness.web import QuietHandler, http_server
 from tests.verifier_go.programs import run
 
 pytestmark = pytest.mark.slow
@@ -345,6 +346,35 @@ def test_the_example_for_gitlab_publishes_only_what_a_quorum_approved(
 ) -> None:
     site.put(release(is_revoked=is_revoked))
     assert run_gitlab_job(site, machine, artifact) == expected
+
+
+def test_the_example_for_gitlab_sends_no_token_to_the_target_of_a_redirect(tmp_path: Path) -> None:
+    storage_requests: list[str] = []
+
+    class Storage(QuietHandler):
+        def do_GET(self) -> None:
+            storage_requests.append(f"{self.path} {self.headers}")
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(ARTIFACT)))
+            self.end_headers()
+            self.wfile.write(ARTIFACT)
+
+    class GitLab(QuietHandler):
+        def do_GET(self) -> None:
+            self.send_response(302)
+            self.send_header("Location", f"{storage}/file?expires=1&signature=a%2Fb")
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    job = read_yaml(EXAMPLES / "gitlab-verify.yml")["publish"]
+    with http_server(Storage) as storage, http_server(GitLab) as gitlab:
+        variables = {"CI_API_V4_URL": gitlab, "CI_COMMIT_TAG": "v1.0", "CI_JOB_TOKEN": TOKEN}
+        run_shell(job["script"][0], tmp_path, job["variables"] | variables)
+
+    assert (tmp_path / "dist/widget.tar.gz").read_bytes() == ARTIFACT
+    (request,) = storage_requests
+    assert request.startswith("/file?expires=1&signature=a%2Fb ")
+    assert TOKEN not in request
 
 
 def test_the_example_for_gitlab_waits_for_the_approval(site: Site, machine: FakeRunner) -> None:

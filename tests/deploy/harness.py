@@ -58,6 +58,7 @@ class Deployment:
         self.authority = team.computer("caddy") / "caddy/pki/authorities/local/root.crt"
         """The root certificate of Caddy's internal certificate authority."""
         self.caddy_pid = 0
+        self._file_server = free_address()
 
     def init_command(self, arguments: str) -> str:
         """Return the ``quorumseal`` arguments that ``docker compose run init ARGUMENTS`` would run."""
@@ -83,14 +84,17 @@ class Deployment:
         variables = {
             "HOST": self.host,
             "PASSWORD_HASH": password_hash.strip(),
-            "PUBLISHED": str(self.published),
+            "BUNDLES": self._file_server,
             "DASHBOARD": self.dashboard,
         }
         assert variables.keys() == SERVICES["caddy"]["environment"].keys()
         homes = dict.fromkeys(("HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(directory))
         environment, log = {"PATH": os.environ["PATH"], **homes, **variables}, directory / "log"
+        replacements = {"/published": str(self.published), ":8080": self._file_server}
+        serve_files = [replacements.get(word, word) for word in SERVICES["bundles"]["command"]]
         with (
             log.open("w") as output,
+            subprocess.Popen(serve_files, env=environment, stderr=output) as file_server,
             subprocess.Popen(["caddy", "run"], cwd=directory, env=environment, stderr=output) as caddy,
         ):
             try:
@@ -101,10 +105,11 @@ class Deployment:
                 yield
             finally:
                 caddy.terminate()
+                file_server.terminate()
 
     def _is_listening(self) -> bool:
         with suppress(OSError):
-            return self.fetch("/").status == 401
+            return self.fetch("/bundles/missing").status == 404
         return False
 
     def fetch(

@@ -39,7 +39,7 @@ def test_bundles_are_public_and_the_dashboard_needs_the_password(deployment: Dep
         assert fetch(f"/bundles/{BUNDLE}").body == (deployment.published / BUNDLE).read_bytes()
         status = fetch("/bundles/status.json")
         assert (status.status, status.headers["Cache-Control"]) == (200, "no-cache")
-        for path in ("/bundles/", "/bundles/.unfinished.draft"):
+        for path in ("/bundles/", "/bundles/.unfinished.draft", "/bundles/%2eunfinished.draft"):
             assert (fetch(path).status, fetch(path).body) == (404, b""), path
         for path in ("../quorumseal-coordinator/log.key", "..%2fquorumseal-coordinator%2flog.key"):
             assert fetch(f"/bundles/{path}").status in (401, 404), path

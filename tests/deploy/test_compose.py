@@ -3,6 +3,7 @@
 
 import re
 import textwrap
+from collections.abc import Iterator
 
 import pytest
 
@@ -61,7 +62,7 @@ class Server:
 
     def check_healthy(self) -> None:
         self.lab.wait_for("docker ps --filter health=healthy | grep quorumseal-coordinator-1", seconds=90)
-        assert "No problems were found" in self.follow(DEPLOY, "exec coordinator quorumseal doctor")
+        assert "No problems were found" in self.follow(DEPLOY, "quorumseal doctor")
 
     def read_version(self) -> str:
         return self.run("docker compose exec coordinator quorumseal --version")
@@ -83,7 +84,8 @@ class Server:
         self.lab.wait_for(f"SSL_CERT_FILE={TEAM}/root.crt {self.signers.command('user', verify)}", seconds=60)
 
 
-def install(server: Server) -> None:
+def start_services(server: Server) -> str:
+    """Create and start the coordinator, and return the invitations."""
     hashing = find_commands(DEPLOY, "hash-password").strip()
     server.password, password_hash = server.run(f"script -qec '{hashing}' /dev/null").split()
     settings = find_commands(DEPLOY, "PASSWORD_HASH=").replace("$2a$04$...", password_hash)
@@ -91,14 +93,20 @@ def install(server: Server) -> None:
     invitations = server.follow(DEPLOY, "run --rm init")
     server.follow(DEPLOY, "docker compose up")
     server.wait_until_listening()
+    return invitations
+
+
+def install(server: Server) -> None:
+    invitations = start_services(server)
     code = server.signers.join(invitations)
+    server.check_healthy()
     server.signers.run("alice", "policy show --trust trust.json")
     add_publisher(server, code)
 
 
 def add_publisher(server: Server, code: str) -> None:
     signers = server.signers
-    invited = server.run("docker compose exec coordinator quorumseal coordinator invite publisher")
+    invited = server.run("as-coordinator quorumseal coordinator invite publisher")
     (invitation,) = re.findall(r"publisher@acme@\S+", invited)
     options = f"--new-key --no-passphrase --yes --code {code}"
     reply = re.findall(r"publisher/\d{5}-\S+", signers.run("publisher", f"join {invitation} {options}"))[0]
@@ -130,12 +138,17 @@ def check_that_the_dashboard_needs_its_password(server: Server) -> None:
 
 def check_that_a_typo_does_not_stop_the_coordinator(server: Server) -> None:
     started = server.inspect("State.StartedAt")
-    server.run(f"sed -i '1i log_fromat = \"json\"' {DATA}/coordinator.toml")
-    assert "log_fromat" in server.follow(OPERATIONS, "docker compose restart", exit_code=2)
-    assert (server.inspect("State.StartedAt"), server.inspect("State.Running")) == (started, "true")
-    server.run(f"sed -i s/log_fromat/log_format/ {DATA}/coordinator.toml")
-    server.follow(OPERATIONS, "docker compose restart")
-    assert server.inspect("State.StartedAt") != started
+    server.follow(OPERATIONS, ">/root/coordinator.toml")
+    server.run("sed -i '1i log_fromat = \"json\"' /root/coordinator.toml")
+    assert "log_fromat" in server.follow(OPERATIONS, "run --check", exit_code=2)
+    assert server.inspect("State.StartedAt") == started
+    assert server.inspect("State.Running") == "true"
+
+    server.run("sed -i s/log_fromat/log_format/ /root/coordinator.toml")
+    server.follow(OPERATIONS, "run --check")
+    server.follow(OPERATIONS, "docker compose stop")
+    server.follow(OPERATIONS, "docker compose up")
+    assert server.run("docker compose logs --no-log-prefix --tail 1 coordinator").startswith("{")
     server.wait_until_listening()
 
 
@@ -154,21 +167,33 @@ def back_up_twice(server: Server) -> str:
         request_with_evidence(server, f"0.{number}")
     server.run('cd /; env -i PATH=/usr/bin:/bin sh -c "$(cut -d " " -f 7- /etc/cron.d/quorumseal)"')
     server.follow(BACKUP, ">~/saved-keys/keys.tar")
+    server.follow(BACKUP, "cp .env")
     _, newest = server.run("cp -R /srv/backups /root/elsewhere; ls /root/elsewhere").split()
     assert int(server.run(f"stat --format=%s /root/elsewhere/{newest}")) > TMP_BYTES
+
+    trial = find_commands(BACKUP, "rm -r FILE.backup").replace("FILE.backup", newest)
+    assert "Proposed a new log" in server.run(trial)
     return newest
 
 
 def check_that_a_backup_to_a_full_disk_names_the_cause(server: Server) -> None:
-    server.run("mount -t tmpfs -o size=1m,uid=10001 tmpfs /srv/backups")
-    refusal = server.run("docker compose run --rm operator coordinator backup /srv/backups", exit_code=3)
-    assert "write to /srv/backups: the disk is full" in refusal
+    server.run("mount -t tmpfs -o size=1m,mode=700 tmpfs /srv/backups")
+    assert "No space left on device" in server.run("quorumseal-backup", exit_code=1)
+
+    # A new backup would reset the alert for a missing backup, although nothing was stored.
+    describe_backup = "as-coordinator stat --format=%y outgoing.backup 2>/dev/null"
+    unstored = server.run(describe_backup)
+    server.run("quorumseal-backup", exit_code=1)
+    assert server.run(describe_backup) == unstored
     assert server.run("ls -A /srv/backups; umount /srv/backups") == ""
+
+    assert server.run("quorumseal-backup").count("Stored the backup") == 2
 
 
 def destroy(server: Server) -> None:
     """Remove the containers, the volumes, the image, the settings, and the backups."""
     server.run("docker compose down --volumes; docker image rm quorumseal; rm -r .env /srv/backups")
+    server.run("rm /usr/local/bin/{as-coordinator,quorumseal-backup}")
     assert server.run("docker volume ls --quiet") == ""
 
 
@@ -176,9 +201,11 @@ def restore(server: Server, backup: str) -> None:
     for name in ("carol", "publisher"):
         server.signers.run(name, f"fetch --log {name}.transfer")
     server.follow(BACKUP, "docker compose create")
-    server.run(f"cp /root/elsewhere/{backup} {TEAM}/*.transfer {TEAM}/status.json /srv/backups/")
-    commands = find_commands(BACKUP, "operator coordinator restore").replace("FILE.backup", backup)
-    assert "have not connected since the restore" in server.run(commands)
+    server.follow(BACKUP, "<~/saved-keys/keys.tar")
+    server.run(f"mkdir ~/restore; cp /root/elsewhere/{backup} {TEAM}/*.transfer {TEAM}/status.json ~/restore")
+    assert "have not connected since the restore" in server.follow(BACKUP, "restore restore/*")
+
+    server.follow(BACKUP, "docker compose up")
     server.wait_until_listening()
     for name in SIGNERS:
         server.signers.run(name, "list")
@@ -186,7 +213,8 @@ def restore(server: Server, backup: str) -> None:
 
 def check_that_a_failed_restore_changes_nothing(server: Server, backup: str) -> None:
     """Restore over the stopped coordinator's database, without the log key and then without enough room."""
-    command = f"docker compose run --rm operator coordinator restore {backup}"
+    server.run(f"tar -c -C /root/elsewhere {backup} | as-coordinator tar -x")
+    command = f"as-coordinator quorumseal coordinator restore {backup}"
     listing = f"cd {DATA}; ls -A | grep -v -e -shm -e -wal; sha256sum *.db"
     before = server.run(listing)
     (key,) = server.run(f"cd {DATA}; ls log*.key").split()
@@ -224,6 +252,7 @@ def test_compose_installs_releases_survives_the_loss_of_the_server_and_upgrades(
         server.download("/bundles/status.json", "--fail --remote-name")
         destroy(server)
         restore(server, backup)
+        server.follow(BACKUP, "/etc/cron.d")
         server.check_healthy()
         server.check_published("1.1")
 
@@ -233,10 +262,59 @@ def test_compose_installs_releases_survives_the_loss_of_the_server_and_upgrades(
         server.follow(OPERATIONS, "docker compose up")
         assert VERSION in server.read_version()
         server.follow(OPERATIONS, "docker compose stop")
-        server.run("docker compose run --rm operator coordinator backup before-upgrade.backup")
+        server.follow("install/upgrade.md", "quorumseal-backup")
         server.follow("install/upgrade.md", "docker compose build")
         server.follow(OPERATIONS, "docker compose up")
         assert LATER_VERSION in server.read_version()
         server.check_healthy()
         server.signers.release("2.0")
         server.check_published("2.0")
+
+
+@pytest.fixture(scope="module")
+def compromised() -> Iterator[Server]:
+    """A new installation with daily backups, whose coordinator the tests control."""
+    with open_lab() as lab:
+        lab.start_docker()
+        server = Server(lab)
+        start_services(server)
+        server.run("mkdir -p /etc/cron.d")
+        server.follow(BACKUP, "/etc/cron.d")
+        yield server
+
+
+def attack(server: Server, script: str) -> None:
+    """Run a script in the operator's container, as a program in the coordinator's settings could."""
+    server.run(f"docker compose run --rm -T --entrypoint sh operator -ec '{script}'")
+
+
+def test_a_published_link_does_not_reveal_the_keys_of_the_web_server(compromised: Server) -> None:
+    attack(compromised, "echo public >/published/file; ln -s / /published/link")
+    assert compromised.download("/bundles/file", "--fail").strip() == "public"
+
+    response = compromised.download("/bundles/link/data/caddy/pki/authorities/local/root.key")
+    assert "PRIVATE KEY" not in response
+
+
+def test_a_link_among_the_backups_does_not_make_root_copy_a_secret(compromised: Server) -> None:
+    compromised.run("echo 'a secret of root' >/root/secret")
+    attack(compromised, "ln -s /root/secret /srv/backups/link.backup || true")
+
+    compromised.run("mkdir /root/copies; cp /srv/backups/*.backup /root/copies")
+    assert compromised.run("grep -rl 'a secret of root' /root/copies || true") == ""
+
+
+def test_a_link_in_place_of_the_settings_does_not_make_root_plant_a_file(compromised: Server) -> None:
+    guide = (DOCS / OPERATIONS).read_text()
+    edit = list(re.finditer(r"[Ee]dit `(/\S+/coordinator.toml)`", guide))[-1]
+    for commands in re.findall(r"(?s)```sh\n(.*?)```", guide[: edit.start()]):
+        compromised.run(commands)
+
+    # The attacker replaces the file after root's editor has read it, and before the editor saves it.
+    compromised.run(f"cat {edit[1]} >/root/editor-buffer")
+    attack(compromised, "ln -sf /etc/cron.d/planted $QUORUMSEAL_DATA_DIR/coordinator.toml")
+    compromised.run(f"cat /root/editor-buffer >{edit[1]}")
+
+    for commands in re.findall(r"(?s)```sh\n(.*?)```", guide[edit.end() :]):
+        compromised.run(commands)
+    assert "planted" not in compromised.run("ls /etc/cron.d")

@@ -29,9 +29,8 @@ def judge(program: str, *words: str | Path) -> str:
 def test_the_unit_files_pass_systemd_analyze_verify(tmp_path: Path) -> None:
     units = [path for path in (DEPLOY / "systemd").iterdir() if path.suffix in (".service", ".timer")]
     for unit in units:  # systemd-analyze checks that each unit's program exists.
-        (tmp_path / unit.name).write_text(
-            unit.read_text().replace("/opt/quorumseal/bin/quorumseal", "/bin/true")
-        )
+        text = re.sub(r"(?m)^ExecStart=/\S+", "ExecStart=/bin/true", unit.read_text())
+        (tmp_path / unit.name).write_text(text)
     assert judge("systemd-analyze", "verify", "--man=no", *(tmp_path / path.name for path in units)) == ""
 
 
@@ -46,14 +45,16 @@ def test_the_compose_file_and_prometheus_rules_pass_their_validators(tmp_path: P
 def test_compose_exposes_neither_the_dashboard_nor_the_coordinators_keys() -> None:
     assert SERVICES["coordinator"]["ports"] == ["7443:7443"]
     assert "--dashboard=/dashboard/socket" in SERVICES["init"]["entrypoint"]
-    assert "published:/published:ro" in SERVICES["caddy"]["volumes"]
-    assert not any(volume.startswith("state:") for volume in SERVICES["caddy"]["volumes"])
+    assert SERVICES["bundles"]["volumes"] == ["published:/published:ro"]
+    assert not any(volume.startswith(("state:", "published:")) for volume in SERVICES["caddy"]["volumes"])
 
 
 def test_units_and_alerts_name_commands_that_exist() -> None:
     files = [*(DEPLOY / "systemd").glob("*.service"), DEPLOY / "monitoring" / "prometheus.rules.yml"]
     named = {
-        line for file in files for line in re.findall(r"(?:bin/|`)quorumseal ([a-z -]+)", file.read_text())
+        line
+        for file in files
+        for line in re.findall(r"(?:bin/|`|as-coordinator )quorumseal ([a-z -]+)", file.read_text())
     }
     assert len(named) > 5
     assert [line for line in named if not f"{line} ".startswith(tuple(f"{name} " for name in COMMANDS))] == []

@@ -6,7 +6,6 @@ adapted to the deployment, the tests adapt it as docs/how-to/operations.md descr
 """
 
 import re
-import shlex
 from collections.abc import Iterator
 from typing import Final
 
@@ -21,6 +20,7 @@ pytestmark = [pytest.mark.deep("systemd"), pytest.mark.slow, pytest.mark.timeout
 
 DEPLOY: Final = "how-to/deploy.md"
 BACKUP: Final = "how-to/backup.md"
+OPERATIONS: Final = "how-to/operations.md"
 THRESHOLD: Final = "how-to/threshold-key.md"
 DIRECTORY: Final = "how-to/publish-targets.md"
 PUBLISHER_HOME: Final = "/var/lib/private/quorumseal-agent/publisher"
@@ -29,7 +29,7 @@ LATER_VERSION: Final = "1.0.99"
 
 def block(page: str, text: str) -> str:
     """Return the page's first code block that contains the text."""
-    blocks = re.findall(r"(?ms)^```\w+\n(.*?)^```", (DOCS / page).read_text())
+    blocks = re.findall(r"(?ms)^ *```\w+\n(.*?)^ *```", (DOCS / page).read_text())
     return str(next(found for found in blocks if text in found)).replace("releases.acme.example", HOST)
 
 
@@ -53,7 +53,7 @@ class Deployment:
         self.server.run(installation)
         self.agents.run("\n".join(installation.splitlines()[:3]).replace("coordinator.txt", "programs.txt"))
         lab.install_client()
-        invitations = self.server.run(block(DEPLOY, "/opt/quorumseal/bin/quorumseal coordinator init"))
+        invitations = self.server.run(block(DEPLOY, "as-coordinator quorumseal coordinator init"))
         self.start_services()
         self.signers.join(invitations)
         self.signers.run("alice", "policy show --trust trust.json")
@@ -61,21 +61,20 @@ class Deployment:
     def start_services(self) -> None:
         """Start the coordinator, its timer, and Caddy. The lab's Caddy has no unit of its own."""
         self.server.run(block(DEPLOY, "enable --now quorumseal-coordinator"))
+        self.server.run("install /lab/tools/bin/caddy /usr/bin/")
+        self.server.run(block(DEPLOY, "enable --now quorumseal-bundles"))
         self.server.run(f"""
             hash=$(openssl rand -hex 16 | caddy hash-password --bcrypt-cost 4)
             systemd-run --unit caddy -E HOME=/root -E HOST={HOST} -E PASSWORD_HASH="$hash" \
                 /lab/tools/bin/caddy run --config "$PWD/deploy/container/Caddyfile"
         """)
 
-    def operate(self, script: str) -> str:
-        """Run a guide's commands as the coordinator's user, with the data directory that the units use."""
-        script = re.sub(r"(?<![\w/])quorumseal-coordinator\b", "/var/lib/quorumseal", script)
-        variables = "PATH=/opt/quorumseal/bin:/usr/bin QUORUMSEAL_DATA_DIR=/var/lib/quorumseal"
-        shell = f"bash -euo pipefail -c {shlex.quote(script)}"
-        return self.server.run(f"cd /srv/backups; runuser -u quorumseal -- env {variables} {shell}")
+    def operate(self, line: str) -> str:
+        """Run a command in the coordinator's sandbox."""
+        return self.server.run(f"as-coordinator {line}")
 
     def check_health(self) -> None:
-        doctor = block(DEPLOY, "/opt/quorumseal/bin/quorumseal doctor \\").strip()
+        doctor = command(DEPLOY, "as-coordinator quorumseal doctor")
         self.server.wait_for(f"{doctor} | tee /dev/stderr | grep 'No problems were found'")
 
     def code(self) -> str:
@@ -144,12 +143,19 @@ def back_up_twice(acme: Deployment) -> None:
     """Run the timer's service on two "days", and copy the backups and the keys to another computer."""
     timer = acme.server.run("systemctl show quorumseal-daily.timer --property ActiveState,Unit")
     assert sorted(timer.split()) == ["ActiveState=active", "Unit=quorumseal-daily.service"]
-    acme.operate("touch --date '32 days ago' expired.backup")
+    acme.server.run("mkdir -m 700 /srv/backups; touch --date '32 days ago' /srv/backups/expired.backup")
     for _ in range(2):
         acme.server.run("systemctl start quorumseal-daily || { journalctl -u quorumseal-daily; false; }")
-    assert [name[:5] for name in acme.operate("ls").split()] == ["acme-", "acme-"]
-    acme.operate(block(BACKUP, "install -d -m 700 saved-keys"))
-    acme.server.run(f"cp -r /srv/backups {OFFSITE}")
+    backups = acme.server.run("ls -A /srv/backups").split()
+    assert len(backups) == 2
+    assert "expired.backup" not in backups
+
+    trial = block(BACKUP, "rm -r FILE.backup").replace("FILE.backup", backups[-1])
+    assert "Proposed a new log" in acme.server.run(trial)
+
+    acme.server.run(block(BACKUP, ">~/saved-keys/keys.tar"))
+    acme.server.run(f"cp -r ~/saved-keys {OFFSITE}")
+    acme.server.run(f"install -D -t {OFFSITE}/backups /srv/backups/{backups[-1]}")
 
 
 def restore_on_a_new_server(acme: Deployment) -> None:
@@ -160,11 +166,9 @@ def restore_on_a_new_server(acme: Deployment) -> None:
     # The publisher acted last, because it logged a receipt after Carol's approval.
     acme.agents.run(f"{block(DEPLOY, 'systemd-run')}quorumseal fetch --log publisher.transfer")
     acme.agents.run(f"cp {PUBLISHER_HOME}/publisher.transfer {OFFSITE}/backups")
-    acme.server.run(f"cp -r {OFFSITE}/backups/* /srv/backups; chown -R quorumseal /srv/backups")
-    acme.operate(block(BACKUP, "install -m 600 saved-keys/*"))
-    newest = acme.operate("ls *.backup").split()[-1]
-    restore = command(BACKUP, "quorumseal coordinator restore backups/FILE.backup carol.transfer")
-    acme.operate(restore.replace("backups/FILE.backup", newest) + " publisher.transfer")
+    acme.server.run(f"cp -r {OFFSITE}/saved-keys ~; cp -r {OFFSITE}/backups ~/restore")
+    acme.server.run(block(BACKUP, "<~/saved-keys/keys.tar"))
+    acme.server.run(block(BACKUP, "restore restore/*"))
     acme.start_services()
     for name in SIGNERS:
         acme.signers.run(name, "list")
@@ -174,11 +178,41 @@ def restore_on_a_new_server(acme: Deployment) -> None:
 def upgrade(acme: Deployment) -> None:
     acme.lab.change_version(LATER_VERSION)
     acme.server.run("systemctl stop quorumseal-coordinator")
-    acme.operate(command("install/upgrade.md", "quorumseal coordinator backup"))
+    acme.server.run("quorumseal-backup")
     acme.server.run("\n".join(re.findall(r".*pip install.*", block(DEPLOY, "python3 -m venv"))))
     acme.server.run("systemctl start quorumseal-coordinator")
     assert LATER_VERSION in acme.operate("quorumseal --version")
     acme.check_health()
+
+
+def test_published_links_reveal_no_file_of_the_web_server_or_the_coordinator(acme: Deployment) -> None:
+    download = f"curl --silent --insecure https://{HOST}/bundles"
+    acme.server.run("echo public >/srv/quorumseal/file; echo 'a password hash' >/etc/world-readable")
+    acme.lab.wait_for(f"{download}/file | grep public")
+
+    acme.operate("ln -s / /srv/quorumseal/link")
+    caddy_key = "/root/.local/share/caddy/pki/authorities/local/root.key"
+    for secret in (caddy_key, "/var/lib/quorumseal/tls.key", "/etc/world-readable"):
+        acme.server.run(f"test -s {secret}")
+        assert acme.lab.run(f"{download}/link{secret}") == ""
+
+
+def test_a_link_in_place_of_the_settings_does_not_make_root_plant_a_file(acme: Deployment) -> None:
+    acme.server.run(block(OPERATIONS, ">/root/coordinator.toml"))
+    acme.operate("ln -sf /etc/planted coordinator.toml")
+    acme.server.run(block(OPERATIONS, "run --check"))
+    acme.server.run("test ! -e /etc/planted")
+
+
+def test_the_operators_commands_get_the_sandbox_of_the_service_and_no_terminal(acme: Deployment) -> None:
+    assert acme.operate("id --user --name").strip() == "quorumseal"
+    assert acme.operate("echo '${HOME}' '$HOME' %h").strip() == "${HOME} $HOME %h"
+
+    acme.server.run("install -d -m 777 /var/open")
+    assert "Read-only file system" in acme.server.run("as-coordinator touch /var/open/file", exit_code=1)
+
+    streams = acme.server.run("script -qec 'as-coordinator readlink /dev/fd/0 /dev/fd/1 /dev/fd/2' /dev/null")
+    assert re.findall(r"/dev/\w+|pipe", streams) == ["/dev/null", "pipe", "pipe"]
 
 
 def test_releases_are_delivered_before_and_after_a_restore_and_an_upgrade(acme: Deployment) -> None:
