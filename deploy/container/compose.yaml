@@ -51,7 +51,7 @@ services:
     logging:
       driver: none # The output contains the invitations.
 
-  # The script as-coordinator uses this service, even while the coordinator is stopped. Do not mount a directory of the
+  # The script as-coordinator uses this service while the coordinator is stopped. Do not mount a directory of the
   # server here, because the coordinator's settings can name programs that this service runs.
   operator:
     <<: *quorumseal
