@@ -148,7 +148,7 @@ def check_that_a_typo_does_not_stop_the_coordinator(server: Server) -> None:
     server.follow(OPERATIONS, "run --check")
     server.follow(OPERATIONS, "docker compose stop")
     server.follow(OPERATIONS, "docker compose up")
-    assert server.run("docker compose logs --no-log-prefix --tail 1 coordinator").startswith("{")
+    assert '"level": "info"' in server.follow(OPERATIONS, "docker compose logs")
     server.wait_until_listening()
 
 
