@@ -29,9 +29,9 @@ from tests.harness.process_org import open_process_org
 
 _PROJECT: Final = Path(__file__).parents[1]
 _BUNDLE: Final = "release.quorumseal.json"
-_VERIFY: Final = ("verify", ARTIFACT, "--trust", "trust.json", "--at", format_timestamp(START + HOUR))
+_VERIFY: Final = (ARTIFACT, "--trust", "trust.json", "--at", format_timestamp(START + HOUR))
 _VERIFIERS: Final = {
-    "Python": (str(Path(sys.executable).with_name("quorumseal")), *_VERIFY),
+    "Python": (str(Path(sys.executable).with_name("quorumseal")), "verify", *_VERIFY),
     "Go": ("./verifier", *_VERIFY),
 }
 _TARGETS: Final = {"Python": 2.25, "Go": 0.25}
@@ -86,8 +86,11 @@ def _new_team(directory: Path, rounds: int) -> None:
         consumer, artifact = team.computer("consumer"), "widget-1.0.tar.gz"
         if not team.verify("1.0", "--json").json["post_quantum"]:
             raise RuntimeError("a new team's proof is not post-quantum")
-    words = ("verify", artifact, "--trust", "trust.json")
-    verifiers = {"Python": (_VERIFIERS["Python"][0], *words), "Go": (str(directory / "verifier"), *words)}
+    words = (artifact, "--trust", "trust.json")
+    verifiers = {
+        "Python": (_VERIFIERS["Python"][0], "verify", *words),
+        "Go": (str(directory / "verifier"), *words),
+    }
     bundle = (consumer / "widget@1.0.quorumseal.json").read_bytes()
     title = "a new team of three, with its status file"
     _compare_with_cosign(consumer, title, verifiers, bundle, artifact, rounds)

@@ -80,7 +80,7 @@ def test_the_verify_command_passes_each_conformance_case(
 ) -> None:
     case = CASES[name]
     with inside(name):
-        exit_code = main(RUNNER["arguments_of"](case))
+        exit_code = main(["verify", *RUNNER["arguments_of"](case)])
     assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
 
 
@@ -100,7 +100,7 @@ def test_the_command_asks_for_a_newer_library_if_it_cannot_check_a_second_signat
     if finds_files:
         arguments = [argument for argument in arguments if argument not in ("--status", "status.json")]
     with inside(name), without_mldsa(defect):
-        exit_code = main(arguments)
+        exit_code = main(["verify", *arguments])
     printed = capsys.readouterr().out
     assert (exit_code, json.loads(printed)["code"]) == (2, "usage.install")
     assert "does not support ML-DSA" in printed
@@ -221,7 +221,8 @@ def test_the_runner_checks_whether_a_proof_is_reported_as_post_quantum(
 
 @pytest.mark.slow
 def test_the_runner_starts_a_real_verifier_in_each_directory() -> None:
-    ran = run("V3-commit-*", "from quorumseal.cli.main import entry; entry()")
+    program = "from quorumseal.cli.main import entry; entry()"
+    ran = start_runner("--only", "V3-commit-*", sys.executable, "-c", program, "verify")
     assert ran.returncode == 0, ran.stdout
 
 

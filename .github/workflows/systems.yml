@@ -28,7 +28,7 @@ jobs:
         with:
           python-version: "3.14"
       - run: python -m pip install .
-      - run: python conformance/run quorumseal
+      - run: python conformance/run quorumseal verify
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
           go-version-file: verifier_go/go.mod

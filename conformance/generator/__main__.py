@@ -67,7 +67,7 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
     if code in (CLASSICAL, POST_QUANTUM):
         answer["post_quantum"] = code == POST_QUANTUM
     return {
-        "words": ["verify", *scene.words],
+        "words": list(scene.words),
         "at": scene.time or format_timestamp(scene.now),
         "exit": EXIT_CODES.get(code, REFUSED),
         "answer": answer,

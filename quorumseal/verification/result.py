@@ -68,6 +68,8 @@ class VerificationResult(Frozen):
     """Whether the former keys of a root of trust that the consumer still accepts could forge a release."""
     copied_by: str | None = None
     """The release key that vouches for the platform-signed files, or None without ``--platform-signed``."""
+    statement: str | None = None
+    """The path of that key's statement, or None without ``--platform-signed``."""
 
     @property
     def platform_signed(self) -> tuple[str, ...]:
@@ -142,6 +144,7 @@ class Verified(Frozen):
     provisional_until: datetime | None
     revocations_known_until: datetime | None
     platform_signed: tuple[str, ...]
+    statement: str | None
     post_quantum: bool
     warnings: tuple[str, ...]
 
@@ -157,6 +160,7 @@ class Verified(Frozen):
             provisional_until=result.provisional_until,
             revocations_known_until=result.revocations_known_until,
             platform_signed=result.platform_signed,
+            statement=result.statement,
             post_quantum=result.post_quantum,
             warnings=result.warnings,
         )

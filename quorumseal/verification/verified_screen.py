@@ -45,6 +45,10 @@ def draw_verified(screen: Screen, verified: VerificationResult, paths: Sequence[
         (labels.get(seat.role, seat.role), ", ".join(map(person, seat.signers)))
         for seat in release.tally.seats
     )
+    if verified.statement:
+        # A directory may contain these two files although neither the user nor the release names them.
+        proofs = f"{shell_quote(verified.bundle)} and {shell_quote(verified.statement)}"
+        screen.say(Severity.FACT, f"{proofs} were used as proof, and are not part of the release.")
     if verified.post_quantum:
         screen.say(Severity.PROVED, "This proof is post-quantum.")
     if waivers := verified.request.waivers:
@@ -131,5 +135,9 @@ def verified_json(verified: VerificationResult) -> dict[str, object]:
         "policy": ceremony.policy.digest,
     }
     if verified.copied_by:
-        result |= {"platform_signed": verified.platform_signed, "release_key": verified.copied_by}
+        result |= {
+            "platform_signed": verified.platform_signed,
+            "release_key": verified.copied_by,
+            "statement": verified.statement,
+        }
     return result

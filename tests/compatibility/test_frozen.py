@@ -39,7 +39,7 @@ def upgradable(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPath
 
 def words_for(frozen: Path, version: str) -> list[str]:
     file, trust = (str(frozen / "consumer" / name) for name in (f"widget-{version}.tar.gz", "trust.json"))
-    return ["verify", file, "--trust", trust, "--at", soon_after(frozen).isoformat(), "--json"]
+    return [file, "--trust", trust, "--at", soon_after(frozen).isoformat(), "--json"]
 
 
 def fields_of(value: Any, path: str = "") -> set[str]:
@@ -74,7 +74,7 @@ def test_compatibility_fixtures_contain_no_private_keys(frozen: Path) -> None:
 def test_saved_consumer_fixtures_still_verify_with_the_same_results(
     frozen: Path, version: str, exit_code: int, code: str | None, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(words_for(frozen, version)) == exit_code
+    assert main(["verify", *words_for(frozen, version)]) == exit_code
     assert json.loads(capsys.readouterr().out).get("code") == code
 
 

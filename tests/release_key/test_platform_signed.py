@@ -437,3 +437,19 @@ def test_platform_signed_verification_applies_other_options_and_reports_only_cha
     )
     changed = quorumseal.verify("signed/widget.exe", trust="trust.json", platform_signed=True)
     assert (unchanged.platform_signed, changed.platform_signed) == ((), ("signed/widget.exe",))
+
+
+def test_platform_signed_verification_names_every_file_that_is_not_part_of_the_release(
+    site: PlatformSigningHost,
+) -> None:
+    site.sign(site.pack(site.release()))
+    bundle = Path("signed", BUNDLE).rename("signed/planted.quorumseal.json")
+    statement = Path("signed", STATEMENT).rename("signed/planted.signed-copies.json")
+
+    shown = site.run(VERIFY)
+
+    assert shown.exit == 0
+    assert str(bundle) in shown.text
+    assert str(statement) in shown.text
+    assert site.run(f"{VERIFY} --json").json["statement"] == str(statement)
+    assert quorumseal.verify("signed", trust="trust.json", platform_signed=True).statement == str(statement)

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
+import json
+import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -34,3 +37,17 @@ def test_the_go_verifier_imports_neither_net_nor_os_exec() -> None:
     packages = run("go", "list", "-deps", "./cmd/quorumseal-verify").split()
     assert "crypto/ed25519" in packages
     assert not {"net", "os/exec"} & set(packages)
+
+
+def test_a_first_argument_named_verify_is_verified_like_any_other_file(
+    tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    downloads = shutil.copytree(PROJECT / "docs/examples", tmp_path / "downloads")
+    (downloads / "verify").write_text("Nobody approved this file.")
+    options = ["--trust", "trust.json", "--at", "2027-01-04T12:00:00Z", "--json"]
+    command = [str(programs(tmp_path_factory).verifier), "verify", "widget.tar.gz", *options]
+
+    ended = subprocess.run(command, cwd=downloads, capture_output=True, check=False)
+
+    assert ended.returncode == 3
+    assert json.loads(ended.stdout)["code"] == "artifact.other"

@@ -20,7 +20,7 @@ for name, case in runner["read_cases"]("cases").items():
         redirect_stderr(io.StringIO()),
     ):
         runner["unpack"](case, Path(directory))
-        code = int(main(runner["arguments_of"](case)))
+        code = int(main(["verify", *runner["arguments_of"](case)]))
     if fault := runner["find_fault"](case, code, out.getvalue()):
         print(name, fault)
     else:

@@ -63,9 +63,6 @@ func parse(args []string) (o options, err error) {
 		"--renamed": &o.renamed, "--allow-break-glass": &o.allowBreakGlass, "--offline": &o.offline,
 		"--json": &o.json, "--help": &o.help, "-h": &o.help,
 	}
-	if len(args) > 0 && args[0] == "verify" {
-		args = args[1:]
-	}
 	for len(args) > 0 {
 		arg := args[0]
 		args = args[1:]
