@@ -36,6 +36,9 @@ process, such as break-glass releases. Routine policy changes are listed
 separately. For an audit pack, also regenerate each file from the pack's log
 and compare the two versions.
 
+Rule violations count wherever they are in the log. --since and --until select
+only which releases, exceptions, and policy changes are listed.
+
 Exit codes: 0 if nothing was found; 3 if there are rule violations, exceptions,
 or modified files; 7 if nothing was found but the audit is incomplete."""
 
@@ -96,4 +99,6 @@ def _check_pack(audit: AuditContext, directory: str) -> list[str]:
     check_split_view_proofs(pack_audit, audit.replay.split_views, "this copy")
     differences = find_pack_differences(pack_audit, directory)
     audit.has_missing_attachments |= pack_audit.has_missing_attachments
+    if pack_audit.requested_period != audit.requested_period:
+        audit.remarks.append(f"The pack's own files cover another period: {pack_audit.period_text}.")
     return differences

@@ -13,7 +13,12 @@ from typing import Final
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.coordinator_violations import Violation
 from auditor.log_verification.replay import Replay
-from auditor.log_verification.split_views import check_split_view_proofs, compare_copy, compare_document
+from auditor.log_verification.split_views import (
+    check_split_view_proofs,
+    compare_copy,
+    compare_document,
+    compare_own_copy,
+)
 from auditor.log_verification.temporary_store import open_temporary_store
 from auditor.pack import read_manifest, read_pack
 from quorumseal.audit.period import Period, read_end, read_start
@@ -29,6 +34,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.verification.error_messages import explaining
 from quorumseal.verification.trust_context import read_trust_file
 from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome
 from signer_agent.startup import open_agent
 
 _BEFORE_TRUSTED_POLICY: Final = (
@@ -89,7 +95,7 @@ def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
     else:
         parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
     parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
-    about = "quarter, month, day, or time to include, such as 2027-Q1, 2027-01, or 2027-01-31 (UTC)"
+    about = "quarter, month, day, or time to list, such as 2027-Q1, 2027-01, or 2027-01-31 (UTC)"
     parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
     parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
     add_agent_options(parser)
@@ -129,11 +135,9 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
         else:
             pins, sync_error = (trust, None) if trust else _find_own_trust(options)
             pinned = pins.root
-            packed = read_manifest(source.copy).period if source.is_pack else Period()
-            # The manifest is not trusted, so it must not narrow a period that the auditor asked for.
-            period = packed if source.period == Period() else source.period
+            is_complete = source.is_pack and read_manifest(source.copy).period.contains(source.period)
             replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
-            audit = AuditContext(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
+            audit = AuditContext(replay, source.period, is_partial=not is_complete)
         if sync_error is not None:
             _record_sync_error(audit, sync_error, is_own_copy=source.copy is None)
         if pins.oldest_policy not in (None, *audit.state.policy.lineage):
@@ -144,7 +148,23 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
                 require(is_post_quantum, "release.not_post_quantum")
             audit.remarks.append("The audit does not check whether each release's proof is post-quantum.")
         check_split_view_proofs(audit, audit.replay.split_views, "this copy")
+        if source.copy is not None:
+            _compare_with_own_agent(audit, options)
         yield audit
+
+
+def _compare_with_own_agent(audit: AuditContext, options: SourceOptions) -> None:
+    """Compare a copy with the log that the user's agent has stored, if it has this organization's log."""
+    if AgentHome.find(options.home).read_trust() is None:
+        return
+
+    first_root = audit.state.signed.root_digests[0]
+    with open_agent(options) as agent:
+        state = agent.refresh()
+        if state is None or first_root not in state.signed.root_digests:
+            return
+        with _replay(agent.copy(), "Your copy of the log", first_root) as own:
+            compare_own_copy(audit, AuditContext(own, Period()))
 
 
 def _try_sync(agent: Agent) -> QuorumsealError | None:
@@ -230,7 +250,7 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
             compare_document(audit, path)
         elif any(isinstance(item, LogPage) for item in _read(path)):
             with _replay(_read(path), name, audit.state.signed.root_digests[0]) as other:
-                compare_copy(audit, AuditContext(other, audit.period), name)
+                compare_copy(audit, AuditContext(other, Period()), name)
         elif any(isinstance(item, SplitViewProof) for item in _read(path)):
             proofs = (item for item in _read(path) if isinstance(item, SplitViewProof))
             check_split_view_proofs(audit, proofs, name)

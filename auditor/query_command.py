@@ -49,16 +49,23 @@ def run(options: Options) -> int:
             print_json({"query": name, **coverage_json(audit), "count": len(listed), "rows": listed})
         elif options.csv:
             sys.stdout.writelines(write_csv(query.columns.split(), rows))
-            draw_coverage(Screen(sys.stderr), audit, at=datetime.now(UTC))
+            screen = Screen(sys.stderr)
+            screen.say(Severity.FACT, f"The table lists the {query.plural} {_scope_text(query, audit)}.")
+            draw_coverage(screen, audit, at=datetime.now(UTC))
         else:
             _draw(Screen(sys.stdout), list(rows), query, audit, source)
         return exit_code_for_gaps(audit)
 
 
+def _scope_text(query: AuditQuery, audit: AuditContext) -> str:
+    violations_query, _ = QUERIES["violations"]
+    return "in the whole log" if query is violations_query else audit.period_text
+
+
 def _draw(
     screen: Screen, rows: list[AuditRow], query: AuditQuery, audit: AuditContext, source: LogSource
 ) -> None:
-    answer = f"{count_text(len(rows), query.noun, query.plural)} {audit.period_text}"
+    answer = f"{count_text(len(rows), query.noun, query.plural)} {_scope_text(query, audit)}"
     exceptions = sum(row.is_exception for row in rows) if query.heading else 0
     answer += f"; {count_text(exceptions, 'exception')}" if 0 < exceptions < len(rows) else ""
     uncertain = sum(row.severity is Severity.UNKNOWN for row in rows) if query.heading else 0

@@ -58,10 +58,18 @@ def draw_coverage(screen: Screen, audit: AuditContext, *, at: datetime) -> None:
         screen.say(Severity.UNKNOWN, gap)
     for remark in audit.remarks:
         screen.say(Severity.FACT, remark)
-    ends = f"{time_text(audit.at)} ({distance_text(audit.at, at=at)})"
-    seen = audit.witnessed_until
-    witnessed = f"witnesses vouch for it until {time_text(seen)}" if seen else "no witness vouches for it"
-    screen.say(Severity.FACT, f"The audit ends at entry {audit.state.size - 1:,}, dated {ends}; {witnessed}.")
+    if audit.period != audit.requested_period:
+        screen.say(
+            Severity.FACT,
+            "The listings start before --since, to include entries that may be newer than their dates.",
+        )
+
+    if until := audit.witnessed_until:
+        witnessed = f"witnesses vouch for it until {time_text(until)} ({distance_text(until, at=at)})"
+    else:
+        witnessed = "no witness vouches for it"
+    last_entry = f"entry {audit.state.size - 1:,}, dated {time_text(audit.at)}"
+    screen.say(Severity.FACT, f"The audit ends at {last_entry}; {witnessed}.")
 
 
 def draw_limits(screen: Screen) -> None:

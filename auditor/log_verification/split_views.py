@@ -12,10 +12,12 @@ from datetime import timedelta
 
 from auditor.log_verification.context import AuditContext
 from auditor.log_verification.coordinator_violations import Violation
-from auditor.log_verification.replay import SignedLog
+from auditor.log_verification.replay import SignedLog, is_event
 from quorumseal.audit.formatting import request_text
+from quorumseal.audit.period import Period
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES, read_file, read_payload
+from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.kernel.log_proofs import InclusionProof, load_note_key
 from quorumseal.kernel.status_file import Status, StatusFile, open_status
 from quorumseal.kernel.trust_file import TrustFile
@@ -42,10 +44,7 @@ def check_split_view_proofs(audit: AuditContext, proofs: Iterable[SplitViewProof
 
 
 def _record_split_view(audit: AuditContext, log: SignedLog, proof: SplitViewProof) -> bool:
-    """Return whether a split-view proof is valid for a log, and if so, record the violation.
-
-    A split view has no reliable date, so it is reported regardless of the audit period.
-    """
+    """Return whether a split-view proof is valid for a log, and if so, record the violation."""
     keys = _keys_of(audit, log)
     try:
         check_split_view_proof(proof, log.origin, keys)
@@ -70,20 +69,54 @@ def _keys_of(audit: AuditContext, log: SignedLog) -> list[PublicKey]:
 
 
 def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
-    """Compare another verified copy of the log with the audited log.
+    """Compare someone else's verified copy of the log with the audited log, which must not be shorter."""
+    _compare_histories(audit, other, name)
+    if any(_further_entries(audit, other)):
+        audit.gaps.append(f"{name} has newer entries than this copy, so audit that file too")
 
-    The shorter log must be a prefix of the longer log.
+
+def compare_own_copy(audit: AuditContext, own: AuditContext) -> None:
+    """Compare the auditor's own copy of the log with the audited copy, whose author chose where it ends.
+
+    The auditor's copy is normally longer. That matters if the rest changes the verdict or the listings.
     """
+    name = "your agent's copy of the log"
+    _compare_histories(audit, own, name)
+
+    known = set(audit.violations)
+    audit.violations += [violation for violation in own.violations if violation not in known]
+    audit.gaps += [gap for gap in own.gaps if gap not in audit.gaps]
+
+    # The period's start is ignored, because the missing entries could be backdated.
+    up_to_end = Period(until=audit.period.until)
+    missing_events = filter(is_event, _further_entries(audit, own))
+    if any(up_to_end.has(entry.at) for entry in missing_events):
+        audit.gaps.append(f"This copy lacks entries that are in {name}, so audit your own copy too")
+    audit.remarks.append(f"This copy was compared with {name}.")
+
+
+def _further_entries(audit: AuditContext, other: AuditContext) -> Iterator[Entry]:
+    """Yield the entries of another copy that are beyond the end of each audited log."""
+    audited_sizes = {log.origin: log.size for log in audit.replay.logs}
+    for log in other.replay.logs:
+        start = log.first + audited_sizes.get(log.origin, 0)
+        yield from map(read_entry, other.store.entries(start, log.first + log.size))
+
+
+def _compare_histories(audit: AuditContext, other: AuditContext, name: str) -> None:
+    """Record a violation unless the shorter of two copies is a prefix of the longer one."""
     check_split_view_proofs(audit, other.replay.split_views, name)
+
     ours = {log.origin: log for log in audit.replay.logs}
     for theirs in other.replay.logs:
         own = ours.get(theirs.origin)
         if own is None:
-            audit.gaps.append(f"{name} contains a log that is missing from this copy")
-        elif theirs.size <= own.size:
+            continue
+        if theirs.size <= own.size:
             _compare_checkpoint(audit, audit, own, theirs.checkpoint, theirs.size)
-        elif _compare_checkpoint(audit, other, theirs, own.checkpoint, own.size):
-            audit.gaps.append(f"{name} has newer entries than this copy, so audit that file too")
+        else:
+            _compare_checkpoint(audit, other, theirs, own.checkpoint, own.size)
+
     lineages = audit.state.policy.lineage, other.state.policy.lineage
     if any(one != another for one, another in zip(*lineages, strict=False)):
         message = (
@@ -94,15 +127,15 @@ def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
 
 def _compare_checkpoint(
     audit: AuditContext, longer: AuditContext, log: SignedLog, note: bytes, size: int
-) -> bool:
-    """Return whether a signed checkpoint matches a prefix of a longer log.
+) -> None:
+    """Compare a signed checkpoint with the corresponding prefix of a longer log.
 
     A mismatch is recorded as a split view, which means that the coordinator signed two different histories.
     """
     tree = longer.tree_of(log.first)
     past = tree.frontier(size)
     if note.startswith(Checkpoint(log.origin, size, past.root()).text.encode()):
-        return True
+        return
     leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_SPLIT_VIEW_LEAVES)))
     proof = SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
     if not any(_record_split_view(audit, signed_log, proof) for signed_log in audit.replay.logs):
@@ -110,7 +143,6 @@ def _compare_checkpoint(
             f"Split view: two histories of {log.origin} were signed, but no shareable proof could be built"
         )
         audit.violations.append(Violation(at=audit.at, code="fork", message=message))
-    return False
 
 
 def compare_document(audit: AuditContext, path: str) -> None:

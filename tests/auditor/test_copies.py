@@ -96,7 +96,7 @@ def test_an_audit_pack_contains_only_the_attachments_for_its_period() -> None:
     assert {b"The first", b"<tests/>"} <= texts
     assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
-    answer = run("audit check pack --trust trust.json --json").json
+    answer = run("audit check pack --trust trust.json --until 2024-01 --json").json
     assert (answer["pack_differences"], answer["releases"]) == ([], 3)
     beyond = run("audit check pack --trust trust.json --until 2024-02 --json").json
     assert (beyond["pack_differences"], beyond["counts"]["missing"], len(beyond["gaps"])) == ([], 0, 1)

@@ -47,3 +47,21 @@ def test_a_manifest_cannot_end_the_period_before_the_auditors_since() -> None:
     answer = run("audit check pack --trust trust.json --since 2024-02")
 
     assert answer.exit == 3
+
+
+def test_a_manifest_does_not_select_the_period() -> None:
+    org = auditable_org()
+    org.release("1.0")
+    org.wait(30 * DAY)
+    org.release("2.0", action="break-glass")
+    exported = run(f"audit export pack --until 2024-01 --log {export_for_audit(org)}")
+
+    checked = run("audit check pack --trust trust.json")
+    table = run("audit query releases --csv --log pack --trust trust.json")
+
+    assert checked.exit == 3
+    assert "The pack's own files cover another period" in checked.text
+    assert "widget@2.0" in table.out
+    assert "since the initial setup" in table.err
+    suggested = exported.out.splitlines()[-1].partition("quorumseal ")[2]
+    assert run(suggested).exit == 0

@@ -58,8 +58,11 @@ def with_every_exception() -> InMemoryOrg:
     org.approve(org.submit_request(version="4.4"), "alice", notes=erased)
     del org.attachments[erased["reason"]]
     org.block("bob", "alice carol")
+    # Without this cosignature, the audit of May would also list the last entries of April.
+    org.wait(DAY)
+    org.cosign_checkpoint("carol")
 
-    org.wait(30 * DAY)  # May
+    org.wait(29 * DAY)  # May
     org.change(notes={**(org.state.policy.notes or {}), "unblocks": sorted(org.state.blocked)})
     org.change(log=witnessed_log(origin="log.acme.example/3", by="log/2"), notes=targets["notes"])
     org.log_key = "log/2"

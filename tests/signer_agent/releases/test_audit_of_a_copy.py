@@ -11,7 +11,9 @@ from quorumseal.frozen import replace
 from quorumseal.rpc.transfer_files import write_transfer_file
 from quorumseal.rpc.transport import LogPage
 from quorumseal.statements.attachments import Attachment
+from tests.auditor.harness import auditable_org, export_for_audit
 from tests.harness.cli_org import CliOrg
+from tests.harness.documents import need
 from tests.harness.in_memory_org import ROOT, witnessed_log
 
 
@@ -92,3 +94,48 @@ def test_an_export_is_incomplete_if_the_coordinator_withheld_findings_while_the_
     answer = people.run("alice", "audit export pack --json", exit_code=7).json
     packed = json.loads((people.directory / "pack/summary.json").read_text())
     assert answer["counts"]["missing"] == packed["counts"]["missing"] == 2
+
+
+@pytest.mark.parametrize("trust", ["", "--trust trust.json"])
+def test_a_copy_that_contradicts_the_auditors_own_copy_is_a_split_view(people: CliOrg, trust: str) -> None:
+    people.org.signs_findings = True
+    fork = deepcopy(people.org)
+    fork.release("6.6")
+    export_for_audit(fork, "fork")
+    people.org.release("2.0")
+    people.run("alice", "list")
+
+    answer = people.run("alice", f"audit check fork {trust}", exit_code=3)
+
+    assert "has signed two histories" in answer.text
+
+
+def test_a_copy_that_lacks_a_release_in_the_auditors_own_copy_is_incomplete(people: CliOrg) -> None:
+    people.run("alice", "audit export pack")
+    people.run("alice", "audit check pack")
+    people.org.release("2.0")
+
+    answer = people.run("alice", "audit check pack", exit_code=7)
+
+    assert "audit your own copy too" in answer.text
+
+
+def test_a_copy_may_lack_releases_after_the_period_but_cannot_hide_a_violation(people: CliOrg) -> None:
+    people.run("alice", "audit export pack")
+    command = "audit check pack --until 2020-01"
+    people.org.release("2.0")
+    people.run("alice", command)
+
+    people.org.force("note", {"junk": 1})
+
+    assert "1 rule violation" in people.run("alice", command, exit_code=3).text
+
+
+def test_a_copy_is_not_compared_with_the_log_of_another_organization(people: CliOrg) -> None:
+    people.run("alice", "list")
+    other = auditable_org(root=replace(ROOT, quorum=(need("root", 3),)))
+    other.release()
+
+    answer = people.run("alice", f"audit check {export_for_audit(other)}")
+
+    assert "was compared" not in answer.text
