@@ -12,7 +12,8 @@ lack it can no longer act against it:
 1. The witnesses that lack it are fewer than the threshold, so no other branch gets a bundle or a status file.
 2. Every publisher has it. That includes a publisher that no target names, because a coordinator could
    otherwise hide the policy that removes a publisher's last target.
-3. At least one holder of each threshold key has it, because such a key signs only with all of its holders.
+3. Every holder of a threshold key has it. One honest holder could prevent a signature, but its cosignature
+   may come from a thief who has only its agent key, while the real holder signs on another branch.
 
 Publishers and holders cosign with their agent keys. Unless they are also witnesses, those cosignatures never
 count toward a bundle or a status file. A blocked key lacks every stop, because a thief cosigns any branch.
@@ -148,11 +149,11 @@ def cosigners_of(policy: Policy) -> LogConfig:
 
 
 def _groups_of(policy: Policy) -> list[tuple[frozenset[str], int]]:
-    """Return each group that acts on releases, witnesses first, and how many of its members are enough."""
+    """Return each group, witnesses first, and how many of its members can keep a stop unconfirmed."""
     names = {witness_owner(witness.name): witness.name for witness in policy.log.witnesses}
-    keys = threshold_keys_of(policy).values()
+    holders = {name for key in threshold_keys_of(policy).values() for name in key.holders}
     return [
         (frozenset(witness.name for witness in policy.log.witnesses), policy.log.threshold),
         (frozenset(names.get(name, name) for name in publishers_of(policy)), 1),
-        *((frozenset(names.get(name, name) for name in key.holders), len(key.holders)) for key in keys),
+        (frozenset(names.get(name, name) for name in holders), 1),
     ]

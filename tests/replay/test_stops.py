@@ -174,14 +174,15 @@ def test_no_one_else_can_cosign_for_a_publisher(org: InMemoryOrg) -> None:
     assert [*due(org)] == ["pub"]
 
 
-def test_a_stop_needs_one_holder_of_each_threshold_key() -> None:
+def test_a_stop_needs_every_holder_of_each_threshold_key() -> None:
     keys = with_threshold_keys(widget="dan rita", gadget="bob carol ci")
     org = InMemoryOrg(**keys, log=witnessed_log("alice"))
     org.change_by_newer_version()  # Unreadable settings must not make the holders disappear.
     org.cosign_checkpoint("alice")
-    assert sorted(missing(org)) == ["1 of bob carol ci", "1 of dan rita"]
-    org.cosign_checkpoint("dan rita")
-    assert missing(org) == ["1 of bob carol ci"]
+    org.cosign_checkpoint("dan bob")  # A thief needs only these agent keys, and no share.
+    assert missing(org) == ["3 of carol ci rita"]
+    org.cosign_checkpoint("carol rita")
+    assert missing(org) == ["1 of ci"]
     org.cosign_checkpoint("ci")
     assert missing(org) == []
 
@@ -190,20 +191,18 @@ def test_a_holder_that_is_a_witness_confirms_a_stop_for_every_key_of_which_it_ha
     keys = with_threshold_keys(widget="alice dan", gadget="alice rita")
     org = InMemoryOrg(**keys, log=witnessed_log("alice"))
     STOPS["veto"](org)
-    assert sorted(missing(org)) == ["1 of alice", "1 of alice dan", "1 of alice rita"]
+    assert sorted(missing(org)) == ["1 of alice", "3 of alice dan rita"]
     org.cosign_checkpoint("alice")
-    assert missing(org) == []
+    assert missing(org) == ["2 of dan rita"]
 
 
 def test_a_blocked_holder_does_not_confirm_a_stop_for_its_key() -> None:
     org = InMemoryOrg(**with_threshold_keys(widget="dan rita"), log=witnessed_log("alice"))
     STOPS["veto"](org)
-    org.cosign_checkpoint("alice rita")
+    org.cosign_checkpoint("alice dan rita")
     assert missing(org) == []
     org.block("rita", "alice bob")
-    assert missing(org) == ["1 of dan rita"]
-    org.cosign_checkpoint("dan")
-    assert missing(org) == []
+    assert missing(org) == ["1 of rita"]
 
 
 def test_the_holders_of_a_key_that_is_not_a_release_key_confirm_nothing() -> None:
