@@ -22,6 +22,7 @@ from coordinator.log.recovery import RestoreResult, rebuild_database
 from coordinator.log.rollback_detector import MISSING_STATUS_KIND, excuse_witness, list_awaited
 from coordinator.membership.operator_changes import withdraw_drafted
 from coordinator.publishing.documents import STATUS_NAME
+from coordinator.release_key.restored_signatures import restore_signatures
 from coordinator.server.database_checks import other_log_key
 from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.settings import CoordinatorSettings, read_settings
@@ -71,16 +72,18 @@ def restore(
         check_stopped(settings)  # Fail before the replay, which can take minutes.
     configured = read_settings(settings.directory).database
     former = None if configured == settings.database else configured
+    now = datetime.now(UTC)
     return rebuild_database(
         settings.database,
         settings.organization,
         files,
         discarded,
-        at=datetime.now(UTC),
+        at=now,
         data_dir=settings.directory.path,
         former_database=former,
         check_head=check_own,
         check_stopped=partial(check_stopped, settings),
+        restore_signatures=partial(restore_signatures, at=now),
     )
 
 

@@ -399,9 +399,14 @@ def _entries_text(restored: RestoreResult) -> str:
 
 
 def _former_text(restored: RestoreResult) -> tuple[str, ...]:
-    damage = ("The previous database was too damaged to be compared.",)
-    moved = (f"The previous database was moved to {restored.former}.",) if restored.former else ()
-    return (*(damage if restored.is_former_damaged else ()), *moved)
+    texts = []
+    if restored.is_former_damaged:
+        texts.append("The previous database was too damaged to be compared.")
+    if restored.former:
+        texts.append(f"The previous database was moved to {restored.former}.")
+    if not restored.has_invitations:
+        texts.append("Auditors, and people who were still joining, need new invitations.")
+    return tuple(texts)
 
 
 def _restored_json(

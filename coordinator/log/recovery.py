@@ -12,12 +12,17 @@ with the same rules that agents use. An edited snapshot or index in a backup the
    coordinator runs. Otherwise, or if a source is a backup or is discarded, the database is moved aside and
    replaced.
 
+Nothing unsigned is taken from a backup, because it may be outdated or edited. An old invitation would let
+someone back in, and a forged record of progress would silence a service. The services recompute their state
+from the log, and the operator invites auditors again. The exception is the evidence of a rollback, which can
+only stop the coordinator from writing.
+
 The versions and key blocks of a discarded history are stored in the restored database until a new log starts.
 Otherwise, an operator who repeats the command, for example with one more export, would drop them unnoticed.
 """
 
 import os
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import datetime
 from functools import partial
@@ -26,7 +31,6 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.log.backup import (
-    find_last_backup,
     is_backup,
     open_backup,
     replace_database,
@@ -37,7 +41,6 @@ from coordinator.log.log_import import import_log, read_database, read_entries
 from coordinator.log.rollback_detector import DISCARDED_KIND, EVIDENCE_KINDS
 from coordinator.storage.database_copy import copy_key_values
 from coordinator.storage.storage import Storage
-from coordinator.storage.tables import MEMBERSHIP_VERSION, PROPOSALS
 from coordinator.storage.transaction import Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
@@ -70,6 +73,8 @@ class RestoreResult(Frozen):
     is_former_damaged: bool = False
     losses: tuple[Loss, ...] = ()
     """What only the discarded sources have."""
+    has_invitations: bool = True
+    """Whether the invitations and auditors of the previous database were kept."""
 
     @property
     def entries(self) -> int:
@@ -101,6 +106,7 @@ def rebuild_database(
     former_database: str | None = None,
     check_head: Callable[[LogHead], None] = lambda _: None,
     check_stopped: Callable[[], None] = lambda: None,
+    restore_signatures: Callable[[Storage, Storage], None] = lambda _source, _target: None,
 ) -> RestoreResult:
     """Give the database the one history that has everything in ``files`` and in the database itself.
 
@@ -114,6 +120,7 @@ def rebuild_database(
         former_database: The database that was in use until now, if it differs. It is a source too.
         check_head: Raises an error if the chosen history must not be restored.
         check_stopped: Raises an error if the database must not be replaced.
+        restore_signatures: Verifies the release signatures in a source, and copies them to the new database.
 
     Raises:
         UserFacingError: A file is invalid, or the sources conflict (``log.fork``). Nothing is changed.
@@ -131,7 +138,10 @@ def rebuild_database(
             losses = tuple(loss for other in related for loss in _find_losses(other, winner))
             sources = [*{source.name: source for branch in kept for source in branch.sources}.values()]
             current = next((source.storage for source in winner.sources if source.name == own), None)
-            target = winner.storage if current is None or discarded or any(map(is_backup, files)) else current
+            if current is None or former_database or discarded or any(map(is_backup, files)):
+                target = winner.storage
+            else:
+                target = current
             if head := _find_head(winner.storage):
                 check_head(head)
                 items = (item for source in sources if source.storage is not target for item in source.read())
@@ -143,37 +153,35 @@ def rebuild_database(
                 raise UserFacingError(
                     "usage.arguments", "No log is left to restore", "Discard fewer sources."
                 )
-            is_damaged = replayer.is_damaged and former_database is not None
             if target is current:
-                return RestoreResult(head=head, losses=losses, is_former_damaged=is_damaged)
+                return RestoreResult(head=head, losses=losses)
+
             check_stopped()
-            _copy_items(sources, target, databases)
+            intact = _find_intact_database(sources)
+            if intact is not None:
+                copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND})
+            for source in sources:
+                if source.storage is not None and source.storage is not intact:
+                    copy_key_values(source.storage.engines, target.engines, only=EVIDENCE_KINDS)
+                    restore_signatures(source.storage, target)
         former = replace_database(database, Path(str(target.engines.file)))
-    is_damaged |= replayer.is_damaged and former is not None
-    return RestoreResult(head=head, former=former, is_former_damaged=is_damaged, losses=losses)
+
+    return RestoreResult(
+        head=head,
+        former=former,
+        is_former_damaged=replayer.is_damaged and bool(former or former_database),
+        losses=losses,
+        has_invitations=intact is not None,
+    )
 
 
-def _copy_items(sources: Sequence["_Source"], target: Storage, databases: Collection[Path]) -> None:
-    """Copy the items that are not in the log, such as invitations and published signatures.
-
-    They all come from the newest source that has any. A union would bring back what was deleted since an
-    older source, such as an auditor's access. Only the evidence of a rollback is collected from every source.
-    """
-    ranked = {}
+def _find_intact_database(sources: Sequence[_Source]) -> Storage | None:
+    """Return the database that was in use, unless it is lost or a longer backup shows that it is outdated."""
+    longest = max((source.size for source in sources if source.storage is not None), default=0)
     for source in sources:
-        if source.storage is not None:
-            with source.storage.reading() as reader:
-                has_items = reader.kv_get(*MEMBERSHIP_VERSION) is not None
-                backed_up = find_last_backup(reader)  # A later backup records the time of an earlier one.
-            rank = has_items, source.size, source.name == DATABASE, backed_up.timestamp() if backed_up else 0
-            ranked[source.name, source.storage] = rank
-    stored = sorted(ranked, key=ranked.__getitem__)
-    for _, storage in stored[:-1]:
-        copy_key_values(storage.engines, target.engines, only=EVIDENCE_KINDS)
-    for name, storage in stored[-1:]:
-        # A backup's editor could plant a proposal for a new log, which administrators might sign.
-        omitted = {DISCARDED_KIND} if name in databases else {DISCARDED_KIND, PROPOSALS}
-        copy_key_values(storage.engines, target.engines, omitted=omitted)
+        if source.name == DATABASE and source.size == longest:
+            return source.storage
+    return None
 
 
 def read_marks(transaction: Transaction, state: LogState) -> tuple[frozenset[str], frozenset[str]]:

@@ -8,7 +8,6 @@ from functools import lru_cache
 from typing import ClassVar, Final, TypeVar
 
 from coordinator.storage.storage import Transaction
-from coordinator.storage.tables import MEMBERSHIP_VERSION, PROPOSALS
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.signers import MAX_SIGNERS, Key
@@ -19,6 +18,7 @@ from quorumseal.rpc.json_messages import read_object
 from quorumseal.rules.proposals import Enrollment, Proposal
 
 INVITATION_LIFETIME: Final = timedelta(days=7)
+MEMBERSHIP_VERSION: Final = ("membership", "version")
 
 
 class MembershipItem(JsonObject):
@@ -73,7 +73,7 @@ class EnrollmentCredential(MembershipItem):
 class StoredProposal(MembershipItem):
     """A pending policy proposal, stored under the digest of its policy."""
 
-    KIND = PROPOSALS
+    KIND = "proposal"
 
     proposal: Proposal
     at: datetime

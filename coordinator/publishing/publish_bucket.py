@@ -45,7 +45,7 @@ class PublishBucket:
 
     def replace_signature_files(self, release: str, files: Mapping[str, bytes]) -> None:
         directory = f"{release}.{DIRECTORY}"
-        # A name may come from a backup that was tampered with, so check it to prevent path traversal.
+        # A name may come from a database that was tampered with, so check it to prevent path traversal.
         wanted = {f"{directory}/{check_artifact_name(name)}": data for name, data in files.items()}
         with _reporting_failures():
             for name in self._bucket.list(directory).keys() - wanted.keys():

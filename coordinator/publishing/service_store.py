@@ -6,7 +6,6 @@ from functools import partial
 
 from coordinator.publishing.export_progress import find_export
 from coordinator.storage.transaction import Transaction
-from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
 from quorumseal.errors import UserFacingError
 from quorumseal.messages.holders import HoldersAwaitedError
@@ -31,18 +30,12 @@ class ServiceStore:
 
     def put_value(self, service: str, name: str, data: bytes | None) -> None:
         """Store a value for a service, or delete it if ``data`` is None. Block until that is durable."""
-        self._writer.run(lambda batch: batch.transaction.kv_put(f"service {service}", name, data)).result()
+        self._writer.run(lambda batch: write_value(batch.transaction, service, name, data)).result()
 
     def put_signature_files(self, release: str, files: Mapping[str, bytes]) -> None:
         """Replace all signature files of one release."""
         checked = {check_artifact_name(name): data for name, data in files.items()}
-
-        def put(batch: Batch) -> None:
-            stale = read_signature_files(batch.transaction, release)
-            for name, data in {**dict.fromkeys(stale), **checked}.items():
-                batch.transaction.kv_put(_kind(release), name, data)
-
-        self._writer.run(put).result()
+        self._writer.run(lambda batch: store_signature_files(batch.transaction, release, checked)).result()
 
     def find_signing_delay(self, ceremony: CeremonyState) -> str | None:
         """Return None if a release is signed. Otherwise, return why not, or "" if nothing has failed."""
@@ -65,6 +58,17 @@ class ServiceStore:
 
 def _read_value(transaction: Transaction, service: str, name: str) -> bytes | None:
     return transaction.kv_get(f"service {service}", name)
+
+
+def write_value(transaction: Transaction, service: str, name: str, data: bytes | None) -> None:
+    """Store a value for a service, or delete it if ``data`` is None."""
+    transaction.kv_put(f"service {service}", name, data)
+
+
+def store_signature_files(transaction: Transaction, release: str, files: Mapping[str, bytes]) -> None:
+    """Replace all signature files of one release."""
+    for name in read_signature_files(transaction, release).keys() | files.keys():
+        transaction.kv_put(_kind(release), name, files.get(name))
 
 
 def read_signature_files(transaction: Transaction, release: str) -> Mapping[str, bytes]:

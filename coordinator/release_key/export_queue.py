@@ -142,6 +142,9 @@ class ReleaseExporter:
             store_export(self._context.put_value, release, replace(record, is_done=False))
             self._context.publish_signatures(release, {})
             store_export(self._context.put_value, release, record := None)
+        elif wanted is None:
+            # A restore can lose the record of files that are still published.
+            self._context.publish_signatures(release, {})
         if ceremony_state is not None and wanted is not None and not (record and record.is_done):
             # Record the attempt first, so that partly published files are also withdrawn later.
             if record is None:

@@ -11,14 +11,15 @@ from functools import partial
 from typing import Final
 
 from coordinator.api.service_calls import ReleaseKeyCalls
-from coordinator.publishing.export_progress import CURSOR_KEY
 from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.release_key.exporter import make_files
 from coordinator.release_key.policy_updates import PolicySender
 from coordinator.release_key.threshold_signer import CERTIFICATES, ThresholdSigner
 from coordinator.services.context import ServiceContext
 from quorumseal.errors import QuorumsealError
-from quorumseal.release_key import DIRECTORY
+from quorumseal.replay import index_keys
+from quorumseal.replay.log_store import find_backward
+from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.rpc.transport import MAX_WAITING_SIGNATURES, ReleaseKeyStatus
 from quorumseal.statements.policy_settings import threshold_keys_of
 
@@ -31,9 +32,8 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
     context.release_keys = ReleaseKeyCalls(
         poll=signer.mailboxes.poll, find_status=partial(_find_status, context, sender)
     )
-    while not _has_work(context):
-        if stop.wait(_PAUSE_SECONDS):
-            return
+    if not _wait_for_release_key(context, stop):
+        return
     # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
     threading.Thread(target=sender.follow, args=(stop,), name="policy sender", daemon=True).start()
     exporter = ReleaseExporter(context, partial(make_files, context, signer))
@@ -50,13 +50,21 @@ def serve(context: ServiceContext, stop: threading.Event) -> None:
     exporter.follow(stop, prepare)
 
 
-def _has_work(context: ServiceContext) -> bool:
-    """Return whether the policy has a release key, or a former key's signatures may need to be withdrawn."""
-    with suppress(QuorumsealError):  # The organization does not exist yet, or the database is unavailable.
-        with context.log() as (state, _):
-            has_key = bool(state.policy.release_keys)
-        return has_key or context.get_value(DIRECTORY, CURSOR_KEY) is not None
-    return False
+def _wait_for_release_key(context: ServiceContext, stop: threading.Event) -> bool:
+    """Wait until any policy in the log has a release key. Return False if ``stop`` is set first.
+
+    A former key counts too, because its signatures may still have to be withdrawn.
+    """
+    last_checked = -1
+    while True:
+        # An error means that the organization does not exist yet, or that the database is unavailable.
+        with suppress(QuorumsealError), context.log() as (state, history):
+            for stored in find_backward(history, index_keys.POLICIES, after=last_checked):
+                if LoggedPolicy.of(stored).policy.release_keys:
+                    return True
+            last_checked = state.size - 1
+        if stop.wait(_PAUSE_SECONDS):
+            return False
 
 
 def _find_status(context: ServiceContext, sender: PolicySender, release: str) -> ReleaseKeyStatus:

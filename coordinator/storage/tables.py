@@ -83,10 +83,6 @@ papers: Final = Table(
     Column("name", Text, primary_key=True),
     Column("data", LargeBinary, nullable=False),
 )
-MEMBERSHIP_VERSION: Final = ("membership", "version")
-"""The kind and name of an item that every database has, unless it was built from log exports alone."""
-PROPOSALS: Final = "proposal"
-"""The key-value kind of pending policy proposals, which are never restored from a backup."""
 SECRETS: Final = "secrets"
 """The service name under which keys are stored. Its key-value items never leave or enter a database."""
 

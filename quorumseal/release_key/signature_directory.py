@@ -44,7 +44,7 @@ def _replace_directory(directory: Path, files: Mapping[str, bytes]) -> None:
         new.mkdir()
         new.chmod(0o755)  # Published files must be world-readable despite a restrictive umask.
         for name, data in files.items():
-            # The name may come from a backup that was tampered with, so check it to prevent path traversal.
+            # The name may come from a database that was tampered with, so check it to prevent path traversal.
             _write_world_readable(new / check_artifact_name(name), data)
         with suppress(FileNotFoundError):
             directory.rename(staging / "old")

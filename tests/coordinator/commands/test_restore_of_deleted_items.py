@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that an older backup does not bring back what the database has deleted since."""
+"""Tests that a restore neither copies nor relies on unsigned state, which may be outdated or edited."""
 
 import threading
 from collections.abc import Iterator
@@ -14,18 +14,23 @@ from coordinator.membership.enrollments import enroll, retire_credentials
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.operator_changes import invite
 from coordinator.membership.store import load_membership
+from coordinator.notifications.dispatcher import ChannelCursor, ChannelDispatcher
 from coordinator.process.clock import LogClock
 from coordinator.publishing.bundle_writer import BundleWriter
+from coordinator.publishing.service_store import read_signature_files
 from coordinator.release_key.export_queue import ReleaseExporter
 from coordinator.services.context import ServiceContext
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
-from quorumseal.kernel.documents import write_payload
+from quorumseal.channels.settings import SERVICE, NotificationSettings
+from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.release_key.signatures import files_of, messages_of
 from quorumseal.rpc.invitations import Invitation
 from quorumseal.rules.proposals import Enrollment
-from tests.harness.documents import DAY
+from tests.coordinator.notifications.harness import FakeChannel
+from tests.harness.documents import DAY, MINUTE
 from tests.harness.keys import key, secret
 from tests.harness.operator_cli import (
     DIRECTORY,
@@ -35,6 +40,7 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
+from tests.release_key.harness import listing
 
 
 def members(transaction: Transaction) -> MemberDirectory:
@@ -68,7 +74,9 @@ def lose_database() -> None:
         file.unlink()
 
 
-@pytest.mark.parametrize(("is_lost", "backups"), [(False, "monday"), (True, "tuesday monday")])
+@pytest.mark.parametrize(
+    ("is_lost", "backups"), [(False, "monday"), (True, "tuesday monday"), (True, "monday")]
+)
 def test_an_older_backup_does_not_bring_back_a_dismissed_auditor(backups: str, *, is_lost: bool) -> None:
     set_up_with_log()
     add_auditor()
@@ -83,20 +91,32 @@ def test_an_older_backup_does_not_bring_back_a_dismissed_auditor(backups: str, *
     assert not can_call("olga")
 
 
-def test_a_backup_that_is_restored_after_a_newer_export_brings_back_the_auditors() -> None:
-    org = set_up_with_log()
+def test_a_restore_in_several_commands_does_not_bring_back_a_dismissed_auditor() -> None:
+    set_up_with_log()
     add_auditor()
     run_operator_command("coordinator backup monday")
-    org.release("2.0")
+    run_operator_command("coordinator invite olga --withdraw")
+    run_operator_command("coordinator backup tuesday")
     lose_database()
-    run_operator_command(f"coordinator restore {copy_log(org, 'tuesday')}")
+
+    first = run_operator_command("coordinator restore monday")
+    run_operator_command("coordinator restore tuesday")
+
     assert not can_call("olga")
-    run_operator_command("coordinator restore monday")
+    assert "need new invitations" in first.text
+
+
+def test_an_intact_database_keeps_its_auditors() -> None:
+    set_up_with_log()
+    run_operator_command("coordinator backup monday")
+    add_auditor()
+
+    assert "need new invitations" not in run_operator_command("coordinator restore monday").text
     assert can_call("olga")
 
 
 @contextmanager
-def serving(published: Path) -> Iterator[None]:
+def serving(published: Path) -> Iterator[ServiceContext]:
     """Run the real writer, bundle writer, and exporter once, after the witnesses have connected."""
     mark_database_as_unmoved(settings().database)
     (clock := LogClock()).record_agreement()
@@ -112,7 +132,7 @@ def serving(published: Path) -> Iterator[None]:
             for _ in range(3):
                 exporter.work(threading.Event())
             assert bundles.get_published(None).places
-            yield
+            yield context
 
 
 def test_an_older_backup_does_not_publish_a_revoked_releases_signatures_again() -> None:
@@ -131,3 +151,62 @@ def test_an_older_backup_does_not_publish_a_revoked_releases_signatures_again() 
 
     with serving(Path("second")):  # A new or emptied directory, or a standby's disk.
         assert not Path("second/widget@1.0.signatures").exists()
+
+
+def test_a_revoked_releases_signatures_are_withdrawn_after_a_restore_from_an_export() -> None:
+    org = set_up_with_log()
+    with serving(Path("web")):
+        assert Path("web/widget@1.0.signatures").exists()
+    org.release(action="revoke")
+    lose_database()
+
+    run_operator_command(f"coordinator restore {copy_log(org, 'tuesday')}")
+
+    with serving(Path("web")):
+        assert not Path("web/widget@1.0.signatures").exists()
+
+
+def restore_backup_with(kind: str, items: dict[str, bytes], export: str) -> None:
+    """Lose the database, and restore it from an export and a backup that contains these key-value items."""
+    with settings().open_database() as storage, storage.writing() as writer:
+        for name, data in items.items():
+            writer.kv_put(kind, name, data)
+    run_operator_command("coordinator backup edited")
+    lose_database()
+    run_operator_command(f"coordinator restore edited {export}")
+
+
+def test_an_edited_backup_does_not_silence_the_notification_of_an_emergency() -> None:
+    org = set_up_with_log()
+    org.wait(DAY - MINUTE)
+    org.submit_request(action="break-glass", version="2.0")
+    silenced = ChannelCursor(since=org.now + 365 * DAY, position=0, watched=())
+    restore_backup_with(f"service {SERVICE}", {"inbox route": write_file(silenced)}, copy_log(org, "export"))
+
+    inbox = FakeChannel()
+    with serving(Path("web")) as context:
+        dispatcher = ChannelDispatcher(context, NotificationSettings(channels={"inbox": inbox}), "inbox")
+        while dispatcher.work():
+            pass
+
+    notified = {message.to[0] for message in inbox.messages if message.release == "widget@2.0"}
+    assert notified >= {"alice", "audit", "bob", "carol", "dan"}
+
+
+@pytest.mark.parametrize("case", ["genuine", "forged", "revoked"])
+def test_only_verified_signatures_of_valid_releases_are_restored(case: str) -> None:
+    org = set_up_with_log()
+    org.change(release_keys=listing())
+    request = org.release("2.0")
+    signer = secret("thief" if case == "forged" else "release")
+    messages = messages_of("acme", request, org.state.policy, signer.public)
+    signatures = {message: signer.sign(message) for message in messages}
+    files = files_of("acme", request, org.state.policy, signer.public, signatures)
+    if case == "revoked":
+        org.release("2.0", "revoke")
+
+    planted = {"SHA256SUMS": b"malware", "install.sh": b"malware"}
+    restore_backup_with("signatures widget@2.0", files | planted, copy_log(org, "export"))
+
+    with settings().open_database() as storage, storage.reading() as reader:
+        assert read_signature_files(reader, "widget@2.0") == (files if case == "genuine" else {})
