@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """The agent of an air-gapped computer."""
 
+from contextlib import suppress
 from datetime import UTC, datetime
 
-from quorumseal.errors import UserFacingError
+from quorumseal.errors import ProofError, UserFacingError
 from quorumseal.kernel.statements import Statement
 from quorumseal.proofs.signatures.keys import PrivateKey
 from signer_agent.agent import Agent
 from signer_agent.air_gap.transport import OfflineTransport
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.outbox import OutboxItem
+from signer_agent.replica.sync import record_split_view
 
 
 class AirGappedAgent(Agent):
@@ -45,6 +47,11 @@ class AirGappedAgent(Agent):
         except UserFacingError as error:
             if error.code_and_cause != "log.behind":  # A snapshot is often older than the replica.
                 raise
+        finally:
+            for proof in self._files.read_split_view_proofs():
+                with suppress(ProofError):  # An export also contains the proofs about earlier logs.
+                    record_split_view(self.replica, proof)
+        self.check_may_sign()
 
     def _report_last_checkpoint(self) -> None:
         """Do nothing, because the conflicting log came from a file, and not from the coordinator."""

@@ -13,6 +13,7 @@ from quorumseal.rpc.transfer_files import (
     CosignedCheckpoint,
     Item,
     SignedItem,
+    SplitViewProof,
     read_transfer_file,
     write_transfer_file,
 )
@@ -57,6 +58,10 @@ class OfflineTransport:
                 yield replace(page, start=tree.size, entries=page.entries[len(known) :], frontier=tree.nodes)
                 break
         yield from pages
+
+    def read_split_view_proofs(self) -> Iterator[SplitViewProof]:
+        """Yield the unverified proofs that the exporting agent has saved."""
+        return (item for item in self._read() if isinstance(item, SplitViewProof))
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         attachments = (item for item in self._read() if isinstance(item, Attachment))

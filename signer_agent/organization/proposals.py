@@ -178,6 +178,7 @@ def show_and_sign(
 
     The caller must already have checked the proposal.
     """
+    agent.check_may_sign(proposal.policy)
     since, copies = options.since, options.shipped_copies
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
@@ -251,6 +252,7 @@ def show_and_sign(
         confirm_no_spare(yes=options.is_unattended)
     else:
         confirm(yes=options.is_unattended)
+    agent.check_may_sign(proposal.policy)  # Another process may have found a split view during the prompt.
     for source in sources:
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)

@@ -14,7 +14,8 @@ be enough, because every command would then have to check that the log is comple
 """
 
 import os
-from contextlib import closing
+from collections.abc import Sequence
+from contextlib import closing, suppress
 from datetime import UTC, datetime
 from typing import Final
 
@@ -23,7 +24,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.signers import load_key
-from quorumseal.proofs.log.merkle import leaf_hash
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import (
     MAX_NOTE_BYTES,
     Checkpoint,
@@ -119,9 +120,14 @@ def read_log(
             signed two histories (``log.fork``), or its response cannot be verified.
     """
     download = LogDownload(replica, transport, wait_seconds, time_budget)
+    skipped_pages: list[LogPage] = []
     try:
         with time_budget.running(), closing(download):
-            is_behind = _follow_log(replica, download, pinned)
+            try:
+                is_behind = _follow_log(replica, download, pinned, skipped_pages)
+            finally:
+                for page in skipped_pages:
+                    _compare_skipped_page(replica, page)
     except QuorumsealError as error:
         # If a forged draft that fills the disk were kept, it would block the real log in every later command.
         if error.code.startswith(("log.", "root.", "home.cannot_write")) and replica.has_draft:
@@ -137,8 +143,13 @@ def read_log(
         raise errors.missing_entries_error(replica.database.home)
 
 
-def _follow_log(replica: Replica, download: LogDownload, pinned: PinnedOrganization) -> bool:
-    """Store one page after another, and return whether the coordinator's log ends before the replica does."""
+def _follow_log(
+    replica: Replica, download: LogDownload, pinned: PinnedOrganization, skipped_pages: list[LogPage]
+) -> bool:
+    """Store one page after another, and return whether the coordinator's log ends before the replica does.
+
+    A page that has a checkpoint, but that another process has made obsolete, is added to ``skipped_pages``.
+    """
     with replica.database.reading():
         draft = replica.open_draft() if replica.has_draft else replica
     has_stored = False
@@ -159,6 +170,8 @@ def _follow_log(replica: Replica, download: LogDownload, pinned: PinnedOrganizat
             # Most updates have a single page, which can skip the cost of loading a second state.
             draft = replica if page.is_last and not replica.has_draft else replica.open_draft()
             if end_of(draft.state) != (origin, size):  # Another process was faster.
+                if page.checkpoint:
+                    skipped_pages.append(page)
                 draft = draft if replica.has_draft else replica
             elif _is_continued_by(draft, page):
                 _store_page(draft, download, page, pinned)
@@ -221,28 +234,76 @@ def _compare_log(replica: Replica, download: LogDownload, first: LogPage) -> Log
         leaves += map(leaf_hash, page.entries)
     if replica.state is None or replica.has_split_view:
         return page
-    log = replica.logs()[-1]
     try:
-        if page.end > log.size:
-            smaller, larger, frontier = log.checkpoint, page.checkpoint, first.frontier
-        else:
-            past = replica.tree_at(log, page.end)
-            if split_note(page.checkpoint)[0] == Checkpoint(log.origin, page.end, past.root()).text:
-                return page
-            smaller, larger, frontier = page.checkpoint, log.checkpoint, past.nodes
-            end = min(log.size, page.end + MAX_SPLIT_VIEW_LEAVES)
-            leaves = [*map(leaf_hash, replica.entries(log, page.end, end))]
-        proof = SplitViewProof(
-            smaller=smaller, larger=larger, frontier=frontier, leaves=tuple(leaves[:MAX_SPLIT_VIEW_LEAVES])
-        )
-        check_split_view_proof(proof, log.origin, [log_key_of(replica.state)])
+        _compare_checkpoint(replica, page, first.frontier, leaves)
     except (ProofError, ValueError):
         problem = "sent a log that conflicts with your copy and is not validly signed"
         raise errors.unverifiable_response_error(problem) from None
+    return page
+
+
+def _compare_skipped_page(replica: Replica, page: LogPage) -> None:
+    """Save a proof if a page contradicts the entries that another process has stored in its place."""
+    origin, size = end_of(replica.state)
+    if page.origin != origin or page.start > size:
+        return
+
+    leaves = [leaf_hash(entry) for entry in page.entries]
+    overlap = size - page.start
+    nodes = page.frontier or replica.tree_at(replica.logs()[-1], page.start).nodes
+    with suppress(ProofError, ValueError):  # A page that only extends the replica proves nothing.
+        tree, _ = Frontier(page.start, nodes).extend(leaves[:overlap])
+        _compare_checkpoint(replica, page, tree.nodes, leaves[overlap:])
+
+
+def _compare_checkpoint(
+    replica: Replica, page: LogPage, frontier: tuple[bytes, ...], leaves: Sequence[bytes]
+) -> None:
+    """Save the proof of a split view, unless the replica contains a page's checkpoint.
+
+    Args:
+        replica: The replica, whose current log the page belongs to.
+        page: The page with the checkpoint.
+        frontier: If the page's history is longer, its Merkle tree at the size of the replica's log.
+        leaves: The hashes of the entries that follow that tree.
+
+    Raises:
+        ProofError: The replica lacks the checkpoint, but no contradiction can be proved.
+    """
+    log = replica.logs()[-1]
+    if page.end > log.size:
+        smaller = log.checkpoint
+        larger = page.checkpoint
+    else:
+        past = replica.tree_at(log, page.end)
+        if split_note(page.checkpoint)[0] == Checkpoint(log.origin, page.end, past.root()).text:
+            return
+        smaller = page.checkpoint
+        larger = log.checkpoint
+        frontier = past.nodes
+        end = min(log.size, page.end + MAX_SPLIT_VIEW_LEAVES)
+        leaves = [leaf_hash(entry) for entry in replica.entries(log, page.end, end)]
+
+    proof = SplitViewProof(
+        smaller=smaller, larger=larger, frontier=frontier, leaves=tuple(leaves[:MAX_SPLIT_VIEW_LEAVES])
+    )
+    record_split_view(replica, proof)
+
+
+def record_split_view(replica: Replica, proof: SplitViewProof) -> None:
+    """Verify and save a proof from any source. ``Agent.check_may_sign`` then refuses further signatures.
+
+    Raises:
+        ProofError: The proof does not show that the current log has two histories.
+    """
+    if replica.state is None:
+        raise ProofError("there is no log to compare the proof with")
+    origin = replica.state.policy.log.origin
+    check_split_view_proof(proof, origin, [log_key_of(replica.state)])
+
     with replica.write_transaction():
         replica.discard_draft()  # Another process may have begun to extend the log that has two histories.
-        replica.save_split_view_proof(log.origin, proof)
-    return page
+        replica.save_split_view_proof(origin, proof)
 
 
 def _apply_entry(
