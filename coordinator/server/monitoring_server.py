@@ -3,8 +3,11 @@
 
 If the ``metrics`` setting is absent, the server listens on a free loopback port and does not serve
 ``/metrics``. It writes that address to a file in the data directory, where ``quorumseal doctor`` finds it.
-While the coordinator is stopped, any local user could listen on that port, and tell ``doctor`` which command
-to recommend. ``doctor`` therefore sends a challenge, which only a process with the TLS key can answer.
+
+``/health`` lists only the codes of problems, because their messages can name an unannounced release.
+``doctor`` gets the messages by sending a random challenge. The answer is encrypted with a key that is derived
+from the challenge and the TLS key. That also authenticates it: while the coordinator is stopped, any local
+user could listen on its port, and tell ``doctor`` which command to recommend.
 
 The values of all Prometheus gauges come from memory, so scrapes also succeed during a database outage.
 """
@@ -18,13 +21,14 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from datetime import datetime
-from hashlib import sha256
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 from typing import Final
 
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
@@ -51,7 +55,9 @@ from quorumseal.system.services import SERVICE_FAILED
 from quorumseal.threshold.waiting import WAITING
 
 _ADDRESS_FILE: Final = "health-address"
-_CHALLENGE, _PROOF = "Quorumseal-Challenge", "Quorumseal-Proof"
+_CHALLENGE: Final = "Quorumseal-Challenge"
+_NONCE_BYTES: Final = 12
+_PUBLIC_ERROR_FIELDS: Final = ("code",)
 _ERROR_FIELDS: Final = ("code", "reason", "next_step", "command")
 _MAX_SECONDS: Final = 5
 _MAX_HEALTH_BYTES: Final = 64 << 10
@@ -89,7 +95,7 @@ class MonitoringServer:
                     warnings = [error for error in now.warnings if error.code != WAITING]
                     is_unhealthy |= self.path != "/health" and bool(now.faults or warnings)
                     status = HTTPStatus.SERVICE_UNAVAILABLE if is_unhealthy else HTTPStatus.OK
-                    self.answer(status, "application/json", _write_health(now, settings))
+                    self.answer_health(status, now)
                 elif self.path == "/ready":  # Load balancers use this to avoid routing to a standby.
                     status = HTTPStatus.OK if health().is_serving else HTTPStatus.SERVICE_UNAVAILABLE
                     self.answer(status, "text/plain", b"")
@@ -98,12 +104,21 @@ class MonitoringServer:
                 else:
                     self.answer(HTTPStatus.NOT_FOUND, "text/plain", b"")
 
+            def answer_health(self, status: HTTPStatus, now: Health) -> None:
+                if challenge := self.headers.get(_CHALLENGE):
+                    nonce = secrets.token_bytes(_NONCE_BYTES)
+                    details = _write_health(now, settings, _ERROR_FIELDS)
+                    encrypted = _cipher_for(challenge, settings).encrypt(nonce, details, None)
+                    self.answer(status, "application/octet-stream", nonce + encrypted)
+                else:
+                    self.answer(
+                        status, "application/json", _write_health(now, settings, _PUBLIC_ERROR_FIELDS)
+                    )
+
             def answer(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
                 self.send_response(status)
                 self.send_header("Content-Type", content_type)
                 self.send_header("Content-Length", str(len(body)))
-                if challenge := self.headers.get(_CHALLENGE):
-                    self.send_header(_PROOF, _prove(challenge, body, settings))
                 with suppress(OSError):  # The client may have disconnected.
                     self.end_headers()
                     self.wfile.write(body)
@@ -149,25 +164,23 @@ def fetch_health(settings: CoordinatorSettings) -> Health | None:
         host = LOOPBACK_BY_WILDCARD.get(host_of(address), host_of(address))
         with closing(HTTPConnection(host, port_of(address), timeout=_MAX_SECONDS)) as connection:
             connection.request("GET", "/health", headers={_CHALLENGE: (challenge := secrets.token_hex())})
-            response = connection.getresponse()
-            body, proof = response.read(_MAX_HEALTH_BYTES), response.getheader(_PROOF, "")
-        is_own = hmac.compare_digest(proof.encode(), _prove(challenge, body, settings).encode())
-        return _read_health(body, settings) if is_own else None
+            body = connection.getresponse().read(_MAX_HEALTH_BYTES)
+        details = _cipher_for(challenge, settings).decrypt(body[:_NONCE_BYTES], body[_NONCE_BYTES:], None)
+        return _read_health(details, settings)
     except TimeoutError:
         raise
-    except (OSError, HTTPException, ValueError, QuorumsealError):
+    except (OSError, HTTPException, ValueError, InvalidTag, QuorumsealError):
         return None  # Either nothing listens on the port, or another program has taken it over.
 
 
-def _prove(challenge: str, body: bytes, settings: CoordinatorSettings) -> str:
-    message = sha256(challenge.encode()).digest() + body
-    return hmac.digest(settings.tls_key.read_bytes(), message, "sha256").hex()
+def _cipher_for(challenge: str, settings: CoordinatorSettings) -> AESGCM:
+    return AESGCM(hmac.digest(settings.tls_key.read_bytes(), f"health {challenge}".encode(), "sha256"))
 
 
-def _write_health(health: Health, settings: CoordinatorSettings) -> bytes:
+def _write_health(health: Health, settings: CoordinatorSettings, fields: tuple[str, ...]) -> bytes:
     answer = {"listen": settings.listen, "serving": health.is_serving}
     for name, errors in (("faults", health.faults), ("warnings", health.warnings)):
-        answer[name] = [{field: getattr(error, field) for field in _ERROR_FIELDS} for error in errors]
+        answer[name] = [{field: getattr(error, field) for field in fields} for error in errors]
     return json.dumps(answer).encode()
 
 

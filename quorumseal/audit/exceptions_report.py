@@ -257,13 +257,12 @@ def describe_ceremony(
     """Build a row about a ceremony, with the standard cells for its request and any additional ``cells``."""
     attached = audit.attached(ceremony)
     reason = attached.reason(ceremony.request)
+    ticket = find_ticket(ceremony.request) if audit.shows_excerpts else None
     return AuditRow(
         at=_date_of(ceremony),
         severity=severity,
         message=message,
-        wrote=texts(
-            f"{ceremony.request.signer}: {reason}" if reason else None, find_ticket(ceremony.request)
-        ),
+        wrote=texts(f"{ceremony.request.signer}: {reason}" if reason else None, ticket),
         cells={
             "release": ceremony.release,
             "action": str(ceremony.request.action),
@@ -273,7 +272,7 @@ def describe_ceremony(
                 (signed.decision.signer, KeyKind.of(signed.key)) for signed in approvals_of(ceremony)
             ),
             "reason": reason,
-            "ticket": find_ticket(ceremony.request),
+            "ticket": ticket,
             "git_commit": git_commits(
                 finding for signed in ceremony.decisions for finding in attached.findings(signed.decision)
             ),

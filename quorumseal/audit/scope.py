@@ -30,7 +30,7 @@ class AuditScope(ABC):
     at: datetime
     """The time at which deadlines and validity are evaluated."""
     shows_excerpts = True
-    """Whether rows may contain the excerpts that findings quote from files and reports."""
+    """Whether rows may contain tickets, and the excerpts that findings quote from files and reports."""
 
     @abstractmethod
     def scan(self, label: str) -> Iterable[StoredEntry]:

@@ -9,29 +9,35 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Collection
 from tempfile import TemporaryFile
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, require
 
-_SECRET_PREFIXES: Final = (
-    "VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_", "SSH_", "ACTIONS_ID_TOKEN_", "QUORUMSEAL_TOKEN",
+_RUNTIME_VARIABLES: Final = (
+    "PATH", "HOME", "TMPDIR", "TZ", "LANG", "LC_ALL", "LC_CTYPE", "LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH",
+    "PYTHONHOME", "PYTHONPATH", "PYTHONUSERBASE", "PYTHONNOUSERSITE", "PYTHONUTF8",
+    "PYTHONDONTWRITEBYTECODE", "PYTHONPYCACHEPREFIX", "XDG_CACHE_HOME", "XDG_DATA_HOME",
+    "SYSTEMROOT", "APPDATA", "LOCALAPPDATA", "USERPROFILE", "TEMP", "TMP", "PATHEXT",
+    "NoDefaultCurrentDirectoryInExePath",
 )  # fmt: skip
+"""What Python needs in order to run. Any variable that is not listed could contain a credential."""
 _MAX_WINDOWS_MEMORY_BYTES: Final = 4 << 30
 
 
-def keyless_environment() -> dict[str, str]:
-    """Return the environment without what would allow signing: KMS credentials, CI tokens, the SSH agent."""
-    return {name: value for name, value in os.environ.items() if not name.startswith(_SECRET_PREFIXES)}
-
-
-def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
+def run_worker(
+    module: str, request: bytes, *, max_bytes: int, max_seconds: float, variables: Collection[str] = ()
+) -> bytes:
     """Run a worker module with ``request`` as its standard input, and return its standard output.
+
+    The worker inherits only the environment variables that Python needs, and those named in ``variables``.
 
     Raises:
         QuorumsealError: With the code ``service.failed``, if the worker fails, times out, or writes more than
             ``max_bytes``.
     """
+    environment = {name: os.environ[name] for name in (*_RUNTIME_VARIABLES, *variables) if name in os.environ}
     try:
         if sys.platform == "win32":
             from quorumseal.platforms.windows_job import run_in_job
@@ -39,7 +45,7 @@ def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: floa
             return run_in_job(
                 module,
                 request,
-                keyless_environment(),
+                environment,
                 memory_bytes=_MAX_WINDOWS_MEMORY_BYTES,
                 max_bytes=max_bytes,
                 until=time.monotonic() + max_seconds,
@@ -48,7 +54,7 @@ def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: floa
             subprocess.run(  # noqa: S603 - the module name is a constant
                 # Without -P, Python would import from the current directory, which may contain downloads.
                 [sys.executable, "-P", "-m", module],
-                env=keyless_environment(),
+                env=environment,
                 input=request,
                 stdout=output,
                 stderr=subprocess.DEVNULL,

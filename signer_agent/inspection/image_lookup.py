@@ -21,6 +21,14 @@ MAX_DESCRIPTION_SECONDS: Final = 20.0
 UNAVAILABLE_CODES: Final = frozenset(
     {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "service.failed"}
 )
+_REGISTRY_VARIABLES: Final = (
+    "HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY",
+    "https_proxy", "http_proxy", "all_proxy", "no_proxy",
+    "SSL_CERT_FILE", "SSL_CERT_DIR", "REGISTRY_AUTH_FILE", "DOCKER_CONFIG", "XDG_RUNTIME_DIR",
+    "XDG_CONFIG_HOME", "DBUS_SESSION_BUS_ADDRESS", "GNUPGHOME", "GPG_TTY", "PASSWORD_STORE_DIR",
+    "CLOUDSDK_CONFIG", "WSL_INTEROP",
+)  # fmt: skip
+"""What the worker needs in order to reach a registry, and to run the user's Docker credential helper."""
 _WORKER: Final = "signer_agent.inspection.image_lookup_worker"
 
 
@@ -85,7 +93,9 @@ def describe(queries: Sequence[ImageQuery]) -> tuple[ImageDescription, ...]:
     """Return one description for each query. A failure is reported in the description instead of raised."""
     request, seconds = write_file(ImageQueries(images=tuple(queries))), 2 * MAX_DESCRIPTION_SECONDS
     with suppress(QuorumsealError):
-        response = run_worker(_WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
+        response = run_worker(
+            _WORKER, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds, variables=_REGISTRY_VARIABLES
+        )
         found = read_file(response, ImageDescriptions).images
         if len(found) == len(queries):
             return found

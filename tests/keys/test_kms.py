@@ -176,7 +176,7 @@ def test_a_worker_for_untrusted_input_inherits_no_credentials_from_the_environme
 ) -> None:
     (tmp_path / "spy.py").write_text("import os; print(os.environ)")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    logins = "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET"
+    logins = "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET", "NPM_TOKEN", "HTTPS_PROXY"
     for variable in *logins, "SSH_AUTH_SOCK", "QUORUMSEAL_TOKEN", "ACTIONS_ID_TOKEN_REQUEST_TOKEN":
         monkeypatch.setenv(variable, TOKEN)
     seen = run_worker("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()

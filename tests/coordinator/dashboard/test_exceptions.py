@@ -10,7 +10,7 @@ import pytest
 from quorumseal.audit.catalog import EXCEPTION_QUERIES
 from quorumseal.frozen import replace
 from quorumseal.replay.ceremony_state import ceremonies_of
-from quorumseal.statements.notes import Report
+from quorumseal.statements.notes import Report, RequestNotes
 from tests.auditor.exception_history import THREE_ROLES, eventful
 from tests.auditor.harness import auditable_org, export_for_audit, run
 from tests.coordinator.dashboard.harness import showing
@@ -97,3 +97,13 @@ def test_the_audit_page_shows_excerpts_only_behind_a_sign_in() -> None:
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             text = pages.get("/audit").text
         assert (SCRIPT.message in text, SCRIPT.details[0] in text) == (True, behind_sign_in)
+
+
+@pytest.mark.parametrize("behind_sign_in", [False, True])
+def test_the_audit_page_shows_tickets_only_behind_a_sign_in(*, behind_sign_in: bool) -> None:
+    org = auditable_org()
+    notes = RequestNotes(reason=org.attach("Logins fail."), ticket="SEC-4711")
+    org.submit_request(action="break-glass", notes=notes.to_json())
+
+    with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
+        assert ("SEC-4711" in pages.get("/audit").html) == behind_sign_in

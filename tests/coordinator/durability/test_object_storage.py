@@ -217,7 +217,7 @@ def test_health_and_doctor_agree_about_a_faulty_artifact_bucket(status: int, cod
             f'[artifacts]\nmin_free_mib = 0\n[s3]\nendpoint = "{faulty.endpoint}"\nartifacts = "private"'
         )
         with running(settings()) as coordinator:
-            eventually(lambda: cause in http_get(coordinator.monitored, "/health")[1])
+            eventually(lambda: "health.artifact_storage" in http_get(coordinator.monitored, "/health")[1])
             assert (
                 'quorumseal_warning{code="health.artifact_storage"} 1.0'
                 in http_get(coordinator.monitored, "/metrics")[1]

@@ -5,7 +5,9 @@ import json
 import re
 import shutil
 from collections.abc import Sequence
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
+from http.client import HTTPConnection
 from unittest.mock import Mock
 
 import pytest
@@ -185,10 +187,12 @@ def test_metrics_health_and_doctor_report_a_missing_witness_but_the_coordinator_
             'quorumseal_warning{code="health.no_bundle"} 1.0'
             in http_get(coordinator.monitored, "/metrics")[1]
         )
-        assert (
-            json.loads(http_get(coordinator.monitored, "/health")[1])["warnings"][0]["reason"]
-            == warning.reason
-        )
+        assert json.loads(http_get(coordinator.monitored, "/health")[1])["warnings"] == [
+            {"code": warning.code}
+        ]
+        with closing(HTTPConnection(coordinator.monitored)) as stranger:
+            stranger.request("GET", "/health", headers={"Quorumseal-Challenge": "guess"})
+            assert warning.reason.encode() not in stranger.getresponse().read()
         assert warning.reason in run_operator_command("doctor").text
         assert [
             http_get(coordinator.monitored, path)[0] for path in ("/ready", "/health", "/health?strict")
