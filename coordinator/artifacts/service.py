@@ -41,7 +41,7 @@ from coordinator.artifacts.store import ArtifactStore, BucketStore, DirectorySto
 from coordinator.membership.members import Caller
 from coordinator.process.limits import MIB
 from coordinator.process.threads import Worker
-from coordinator.storage.bucket import Bucket, BucketSettings
+from coordinator.storage.bucket import Bucket, BucketError, BucketSettings
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import Frozen
@@ -116,8 +116,7 @@ class ArtifactService:
         try:
             yield
         except OSError as error:
-            reason, _, fix = f"Uploads fail: {error.strerror or error}".partition(". ")
-            self.warnings[name] = UserFacingError("health.artifact_storage", reason, fix or "Check the disk.")
+            self.warnings[name] = explain_storage_failure(error)
             raise
         self.warnings.pop(name, None)
 
@@ -317,6 +316,17 @@ def _identify_uploader(caller: Caller, ceremony: CeremonyState) -> str:
     require(has_ticket or may_upload, "storage.not_allowed")
     require(ceremony.ending is None or ceremony.is_committed, "storage.refused", cause="ended")
     return request.signer if has_ticket else caller.name
+
+
+def explain_storage_failure(error: OSError) -> UserFacingError:
+    """Return the warning for a failure of the disk or the bucket that stores uploads."""
+    if isinstance(error, BucketError):
+        reason = error.reason
+        next_step = error.next_step
+    else:
+        reason = error.strerror or str(error)
+        next_step = "Check the disk."
+    return UserFacingError("health.artifact_storage", f"Uploads fail: {reason}", next_step)
 
 
 @contextmanager

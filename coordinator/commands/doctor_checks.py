@@ -11,6 +11,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
+from coordinator.artifacts.service import explain_storage_failure
 from coordinator.commands.invitations import address_for_jobs
 from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.operator_changes import read_pending
@@ -286,8 +287,8 @@ def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[D
         try:
             sizes = artifacts.open_store().list().values()
         except OSError as error:
-            reason, fix = str(error).partition(". ")[::2]
-            yield warning(f"Uploads fail: {reason}", fix)
+            failure = explain_storage_failure(error)
+            yield warning(failure.reason, failure.next_step)
             return
         stored = f"{count_text(len(sizes), 'file')} ({sum(sizes) >> 20:,} MiB)"
         rest = (

@@ -19,9 +19,9 @@ from typing import Final
 from coordinator.log.head import LogHead
 from coordinator.process.threads import Worker
 from coordinator.publishing.documents import STATUS_NAME, StatusSigner, write_bundle
-from coordinator.publishing.publish_bucket import PublishBucket
+from coordinator.publishing.publish_bucket import BucketUnreachableError, PublishBucket
 from coordinator.publishing.service_store import ServiceStore, read_signature_files
-from coordinator.storage.bucket import UNREACHABLE, BucketSettings
+from coordinator.storage.bucket import BucketSettings
 from coordinator.storage.transaction import LabelCache, Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -171,7 +171,8 @@ class BundleWriter:
         """
         self.service_store.put_signature_files(release, files)
         for sync in self._syncs:
-            if (obstacle := sync.obstacle) and UNREACHABLE in obstacle.reason:
+            obstacle = sync.obstacle
+            if isinstance(obstacle, BucketUnreachableError):
                 raise UserFacingError(obstacle.code, obstacle.reason, obstacle.next_step)
             sync.sync_signature_files(release)
 

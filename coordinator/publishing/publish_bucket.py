@@ -5,11 +5,15 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from hashlib import sha256
 
-from coordinator.storage.bucket import Bucket, BucketSettings
+from coordinator.storage.bucket import Bucket, BucketError, BucketSettings
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.release_key import DIRECTORY
+
+
+class BucketUnreachableError(UserFacingError):
+    """The bucket gave no usable answer, so another request would probably wait for its timeout."""
 
 
 class PublishBucket:
@@ -39,8 +43,8 @@ class PublishBucket:
         with _reporting_failures():
             self._bucket.put(name, data)
             if not self.has(name, data):
-                raise OSError(
-                    f"{self.path} returned wrong bytes for {name}. Check the service and its users."
+                raise BucketError(
+                    f"{self.path} returned wrong bytes for {name}", "Check the service and its users."
                 )
 
     def replace_signature_files(self, release: str, files: Mapping[str, bytes]) -> None:
@@ -58,8 +62,7 @@ class PublishBucket:
 def _reporting_failures() -> Iterator[None]:
     try:
         yield
-    except OSError as error:
-        reason, _, fix = str(error).partition(". ")
-        raise UserFacingError(
-            "publication.failed", f"cannot publish: {reason}", fix, cause="bucket"
-        ) from None
+    except BucketError as error:
+        error_type = BucketUnreachableError if error.is_unreachable else UserFacingError
+        reason = f"cannot publish: {error.reason}"
+        raise error_type("publication.failed", reason, error.next_step, cause="bucket") from None

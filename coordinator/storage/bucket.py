@@ -20,16 +20,25 @@ from quorumseal.frozen import Frozen
 from quorumseal.system.libraries import missing_library_error
 
 REQUEST_TIMEOUT = timedelta(seconds=20)
-UNREACHABLE: Final = "it is unreachable, slow, or faulty"
-_CAUSES: Final = {
-    "Quota|StorageFull|Insufficient Storage": "it is full. Free up space, or raise the bucket's quota",
-    "NoSuchBucket": "the bucket does not exist. Create it, or correct its name under [s3]",
+_REFUSALS: Final = {
+    "Quota|StorageFull|Insufficient Storage": ("it is full", "Free up space, or raise the bucket's quota."),
+    "NoSuchBucket": ("the bucket does not exist", "Create it, or correct its name under [s3]."),
     r"Forbidden|Unauthorized|169\.254\.169\.254": (
-        "access was denied. Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the bucket's policy"
+        "access was denied",
+        "Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the bucket's policy.",
     ),
-    "": f"{UNREACHABLE}. Check the service, and endpoint and region under [s3]",
 }
 """The cause and fix by a pattern in the library's error, whose own text can quote a session token."""
+
+
+class BucketError(OSError):
+    """A failed request to object storage, with what went wrong and how to fix it."""
+
+    def __init__(self, reason: str, next_step: str, *, is_unreachable: bool = False) -> None:
+        super().__init__(f"{reason}. {next_step}")
+        self.reason = reason
+        self.next_step = next_step
+        self.is_unreachable = is_unreachable
 
 
 class BucketSettings(Frozen):
@@ -41,7 +50,7 @@ class BucketSettings(Frozen):
 
 
 class Bucket:
-    """The objects at one location. Methods are thread-safe, and raise an ``OSError`` that names the fix."""
+    """The objects at one location. Methods are thread-safe, and raise ``BucketError``."""
 
     def __init__(self, settings: BucketSettings) -> None:
         try:
@@ -87,12 +96,18 @@ class Bucket:
         found = self.read(name, 0, len(content))
         self.delete(name)
         if found != (len(content), content):
-            raise OSError(f"{self.url} returned wrong bytes. Check the service and its users.")
+            raise BucketError(f"{self.url} returned wrong bytes", "Check the service and its users.")
 
     @contextmanager
     def _explaining_failures(self) -> Iterator[None]:
         try:
             yield
         except Exception as error:  # The library raises both its own and built-in exceptions.
-            cause = next(cause for pattern, cause in _CAUSES.items() if re.search(pattern, str(error)))
-            raise OSError(f"{self.url} failed, because {cause}.") from None
+            for pattern, (cause, next_step) in _REFUSALS.items():
+                if re.search(pattern, str(error)):
+                    raise BucketError(f"{self.url} failed, because {cause}", next_step) from None
+            raise BucketError(
+                f"{self.url} failed, because it is unreachable, slow, or faulty",
+                "Check the service, and endpoint and region under [s3].",
+                is_unreachable=True,
+            ) from None

@@ -10,6 +10,7 @@ from datetime import datetime
 from urllib.parse import urlsplit
 
 from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
 from quorumseal.interop.oidc_token import JobRequestParams, check_token, fetch_keys, find_job
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
@@ -20,6 +21,14 @@ from quorumseal.statements.notes import TOKEN_FILE, request_notes, require_reada
 from quorumseal.statements.policy_settings import PolicySettings, TrustedCiJob
 
 
+class VerifiedJob(Frozen):
+    """What a job's token proves about the source of a release, and the finding that tells the approver."""
+
+    repository: str
+    commit: str
+    finding: Finding
+
+
 def check_job(
     request: Request,
     evidence: Mapping[str, bytes],
@@ -27,11 +36,8 @@ def check_job(
     organization: str,
     *,
     at: datetime,
-) -> Finding:
-    """Verify the job's token against the request, and return a finding that says what the token proves.
-
-    The finding's only quote is ``commit HASH``. The agent compares the quoted Git commit with the build
-    provenance.
+) -> VerifiedJob:
+    """Verify the job's token against the request, and return what the token proves.
 
     Args:
         request: The release request that the coordinator signed for the job.
@@ -66,11 +72,10 @@ def check_job(
         raise _error(f"The token belongs to {push.person}, but the request names {request.on_behalf_of}")
     # GitLab's token names the person who last ran the job, who may not be the person who pushed the tag.
     verb = "pushed" if job.provider == "github" else "ran the job for"
-    event = f"{push.person} {verb} v{request.version}, and the job requested these files"
+    event = f"{push.person} {verb} v{request.version}, and the job requested these files for this commit"
     message = f"{_issuer_text(job)} confirms: {event}"
-    return Finding(
-        code=JOB_PROVED, severity=Severity.PROVED, message=message, details=(f"commit {push.commit}",)
-    )
+    finding = Finding(code=JOB_PROVED, severity=Severity.PROVED, message=message, details=(push.commit,))
+    return VerifiedJob(repository=job.repository, commit=push.commit, finding=finding)
 
 
 def _issuer_text(job: TrustedCiJob) -> str:

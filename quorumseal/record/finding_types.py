@@ -152,7 +152,7 @@ def git_commits(findings: Iterable[Finding]) -> tuple[str, ...]:
     Each reviewer signs their own findings, so a dishonest reviewer can add a commit, but cannot hide one.
     """
     proofs = (finding for finding in findings if finding.code in (JOB_PROVED, "provenance"))
-    quotes = (quote.removeprefix("commit ") for finding in proofs for quote in finding.details)
+    quotes = (quote for finding in proofs for quote in finding.details)
     return tuple(sorted({quote for quote in quotes if re.fullmatch("[0-9a-f]{40,64}", quote)}))
 
 

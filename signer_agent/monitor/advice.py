@@ -27,7 +27,7 @@ def advise(row: Row) -> str:
 
 
 def _remedy(row: Row) -> str:
-    if row.seen.item.name.startswith("branch "):
+    if row.seen.item.is_branch:
         return "Restore the branch to a valid release, or remove it."
     if row.seen.item.tag:
         return "Restore the tag to a valid release, or remove it."

@@ -159,9 +159,7 @@ class Judge:
         items = (
             item
             for item in listing.items
-            if item.tag in tags
-            or re.fullmatch(r"v?\d+(\.\d+)*", item.tag)
-            or not item.name.startswith("branch ")
+            if item.tag in tags or re.fullmatch(r"v?\d+(\.\d+)*", item.tag) or not item.is_branch
         )
         return replace(listing, items=tuple(items))
 
@@ -245,7 +243,7 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     name = item.tag if 0 < len(item.tag) <= len(item.name) else item.name  # A long name has been shortened.
     if for_message and not _PLAIN_NAME.fullmatch(name):
         return f"An item at {row.location}"
-    if item.name.startswith("branch "):
+    if item.is_branch:
         kind = "branch"
     else:
         kind = "tag" if item.tag else "version" if item.name == item.version else "file"
@@ -276,7 +274,7 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
         reason = " The later release is on hold, but is not revoked." if is_held else ""
         return Severity.CRITICAL, f"was moved back to an earlier release.{reason}"
     is_replaced = not seen.is_served and item.name in served
-    if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):
+    if seen.was_available and not (is_available or is_replaced or item.is_dist_tag):
         return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
     return None
 

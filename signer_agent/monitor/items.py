@@ -46,6 +46,10 @@ class Item(Frozen, kw_only=True):
     """The npm version, or the tag that must fit the release's version. Files are bound by their names."""
     tag: str = ""
     """The name of the tag, if the item is one. Unlike other items, a tag can legitimately move."""
+    is_branch: bool = False
+    """Whether the item is a Git branch, which installers accept in place of a tag."""
+    is_dist_tag: bool = False
+    """Whether the item is an npm dist-tag, whose removal is normal."""
     is_withdrawn: bool = False
     """Whether the item is yanked or deprecated."""
     problem: str = ""

@@ -48,7 +48,13 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
     for tag, version in document["dist-tags"].items():
         missing = Item(name="", fingerprint=fingerprint_of(version), problem="it points to no version")
         # npm installs whatever a dist-tag points to, even if that version is deprecated.
-        yield replace(versions.get(str(version), missing), name=f"tag {tag}", tag=tag, is_withdrawn=False)
+        yield replace(
+            versions.get(str(version), missing),
+            name=f"tag {tag}",
+            tag=tag,
+            is_dist_tag=True,
+            is_withdrawn=False,
+        )
     for version in document.get("time", {}).keys() - {*versions, "created", "modified", "unpublished"}:
         yield Item(name=version, fingerprint=REMOVED, version=version, is_withdrawn=True)
 

@@ -65,7 +65,7 @@ def _with_plain_name(item: Item) -> Item:
     item = item if item.url.isascii() else replace(item, url=item.url.encode(errors="replace").decode())
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
-    prefix = "branch " if item.name.startswith("branch ") else ""
+    prefix = "branch " if item.is_branch else ""
     return replace(
         item, name=f"{prefix}{ascii(item.name.removeprefix(prefix))[:100]} {fingerprint_of(item.name)}"
     )
@@ -130,8 +130,9 @@ def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
     # Tags go first, so that a flood of branches cannot push them past the limit on items.
     for (kind, tag), commit in sorted(commits.items(), key=lambda pair: pair[0][0] != "tags"):
         sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
-        name = tag if kind == "tags" else f"branch {tag}"
-        yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag)
+        is_branch = kind == "heads"
+        name = f"branch {tag}" if is_branch else tag
+        yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag, is_branch=is_branch)
 
 
 _READERS: Final = {"npm": _read_npm, "pypi": _read_pypi, "git": _read_git}

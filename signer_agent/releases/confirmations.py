@@ -280,12 +280,16 @@ def _added_machines(old: Policy, new: Policy) -> set[str]:
 def _cautions_about(old: Policy, new: Policy) -> Iterator[str]:
     """Yield a warning for each risk of a policy change that no confirmation can rule out."""
     kept = {key.id for key in new.keys}
-    hosts = (_host_text(key, old, "The former") for key in old.release_keys if key.key.id not in kept)
-    for name in (*sorted({*publishers_of(old)} - {*publishers_of(new)}), *hosts):
-        advice = (
-            "Erase its shares." if "threshold key" in name else "Shut it down, and revoke its credentials."
-        )
-        yield f"{name} cannot confirm its own removal. {advice}"
+    shut_down = "Shut it down, and revoke its credentials."
+    for name in sorted(set(publishers_of(old)) - set(publishers_of(new))):
+        yield f"{name} cannot confirm its own removal. {shut_down}"
+
+    shared = {key.key for key in threshold_keys_of(old).values()}
+    for listed in old.release_keys:
+        if listed.key.id not in kept:
+            advice = "Erase its shares." if listed.key.id in shared else shut_down
+            yield f"{_host_text(listed, old, 'The former')} cannot confirm its own removal. {advice}"
+
     holders = {name for key in threshold_keys_of(old).values() if key.key in kept for name in key.holders}
     for agent in agent_keys_of(old):
         if agent.name in holders and all(agent.key.id != other.key.id for other in agent_keys_of(new)):

@@ -105,7 +105,7 @@ def draft_regular_approval(
         except QuorumsealError as error:
             if error.code == "usage.arguments":
                 raise
-            why = explain(error).reason.removeprefix("Nothing was signed, because ")
+            why = explain(error).reason
     context.screen.say(Severity.FACT, f"You will sign only the emergency. {why[0].upper()}{why[1:]}.")
     return None
 

@@ -124,7 +124,7 @@ def test_a_job_requests_review_shows_the_pusher_and_commit_and_all_signers_can_a
         shown = people.run("alice", "review widget@1.0").text
     assert TOKEN_FILE not in shown, "it is not among the evidence that no program read"
     assert "✓ github.com confirms: bob pushed v1.0, and the job requested these files" in shown
-    assert f"commit {COMMIT}" in shown
+    assert f"│ {COMMIT}" in shown
     for name in ("alice", "carol"):
         people.run(name, "approve widget@1.0 --yes")
     assert machine_approves(people)

@@ -116,7 +116,7 @@ class Quarter:
         for person in people:
             assert not self.acme.is_on_index(version)
             screen = self.run(person, line, "yes")
-            assert f"commit {commit_of(version)}" in screen.text
+            assert commit_of(version) in screen.text
             assert "! " not in screen.text, "A normal release has no warning."
         self.wait_for_delivery(version)
 

@@ -136,7 +136,7 @@ def test_each_finding_constructor_sets_its_own_severity() -> None:
 
 
 def test_git_commits_come_only_from_the_findings_about_a_job_or_provenance() -> None:
-    quotes = {"job": f"commit {'a' * 40}", "provenance": "b" * 64, "changed": "c" * 40}
+    quotes = {"job": "a" * 40, "provenance": "b" * 64, "changed": "c" * 40}
     found = [
         Finding(code=code, severity=Severity.CLAIM, message="Found", details=(quote, "=formula"))
         for code, quote in quotes.items()
