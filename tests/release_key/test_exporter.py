@@ -170,14 +170,16 @@ def test_the_signing_command_of_a_product_overrides_the_default_and_a_missing_on
     assert "coordinator.toml has no command" in site.troubles
 
 
-def test_the_service_runs_only_with_a_release_key_or_signatures_to_withdraw(
-    site: SignatureExporterHarness,
-) -> None:
-    assert service._has_work(site.host)
-    site.change(release_keys=())
-    assert not service._has_work(site.host)
-    site.work()
-    assert service._has_work(site.host)
+def test_the_service_runs_only_if_a_policy_has_ever_had_a_release_key(tmp_path: Path) -> None:
+    stopped = threading.Event()
+    stopped.set()
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as grpc_org:
+        site = SignatureExporterHarness(grpc_org, tmp_path)
+        assert not service._wait_for_release_key(site.host, stopped)
+        site.change(release_keys=listing())
+        assert service._wait_for_release_key(site.host, stopped)
+        site.change(release_keys=())
+        assert service._wait_for_release_key(site.host, stopped)
 
 
 @pytest.mark.parametrize(

@@ -240,11 +240,13 @@ def test_a_removed_threshold_key_cannot_confirm_its_own_removal(
 
 
 @pytest.mark.policy(**with_new_agents(), log=witnessed_log("bob"))
-def test_one_holder_confirms_a_policy_for_its_key_without_a_receipt(
+def test_all_holders_confirm_a_policy_for_their_key_without_a_receipt(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     text = submit_policy(people, monkeypatch).text
-    assert ("Any 1 of these 2 would be enough." in text, "signing host" in text) == (True, False)
+    assert "would be enough" not in text
+    assert "signing host" not in text
+    people.run("dan", "list")
     people.run("bob", WAIT, exit_code=5)
     people.run("rita", "list")
     assert CONFIRMED in people.run("bob", WAIT).text
