@@ -157,7 +157,7 @@ def test_a_revoked_releases_signatures_are_withdrawn_after_a_restore_from_an_exp
     org = set_up_with_log()
     with serving(Path("web")):
         assert Path("web/widget@1.0.signatures").exists()
-    org.release(action="revoke")
+    org.release(action="revoke", witness="")  # A new bundle would also remove the files.
     lose_database()
 
     run_operator_command(f"coordinator restore {copy_log(org, 'tuesday')}")

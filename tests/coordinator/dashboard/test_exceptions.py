@@ -102,7 +102,7 @@ def test_the_audit_page_shows_excerpts_only_behind_a_sign_in() -> None:
 @pytest.mark.parametrize("behind_sign_in", [False, True])
 def test_the_audit_page_shows_tickets_only_behind_a_sign_in(*, behind_sign_in: bool) -> None:
     org = auditable_org()
-    notes = RequestNotes(reason=org.attach("Logins fail."), ticket="SEC-4711")
+    notes = RequestNotes(deadline=org.now + DAY / 24, reason=org.attach("Logins fail."), ticket="SEC-4711")
     org.submit_request(action="break-glass", notes=notes.to_json())
 
     with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:

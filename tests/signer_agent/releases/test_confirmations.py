@@ -246,7 +246,7 @@ def test_all_holders_confirm_a_policy_for_their_key_without_a_receipt(
     text = submit_policy(people, monkeypatch).text
     assert "would be enough" not in text
     assert "signing host" not in text
-    people.run("dan", "list")
+    people.run("ci", "list")
     people.run("bob", WAIT, exit_code=5)
     people.run("rita", "list")
     assert CONFIRMED in people.run("bob", WAIT).text
