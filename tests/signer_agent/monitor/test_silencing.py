@@ -251,3 +251,9 @@ def test_two_checks_at_the_same_time_do_not_damage_the_copy_of_the_list(
     world.expect()
     world.expect()
     assert len(paths) == 2
+
+
+def test_a_registry_cannot_hide_a_version_by_naming_it_like_a_branch(world: MonitorHarness) -> None:
+    registry = world.start("npm", "1.0.0")
+    registry.builds = {"branch x": "malware", **registry.builds}
+    world.expect("critical: *branch x*")
