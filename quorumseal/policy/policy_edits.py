@@ -210,7 +210,8 @@ def _keys_to_revoke(
 ) -> frozenset[str]:
     """Return the IDs of the keys to revoke: the blocked keys, the selected keys, and keys exposed with them.
 
-    A signer's primary key is on the same computer as their agent key, so revoking it revokes the agent key.
+    Revoking any of a signer's everyday keys also revokes their agent key, because the policy cannot tell
+    which of them is on the agent's computer. A passkey is never used by an agent, so it does not count.
     """
     blocked, revoking = context.state.blocked - unblocked, set[str]()
     for selector in selectors:
@@ -221,7 +222,8 @@ def _keys_to_revoke(
         raise invalid("offline_key_blocked", name=context.owners[min(undecided)][0])
     revoking |= blocked
     for name, agent in old.agents.items():
-        if any(key.id in revoking for key in old.signing.get(name, ())[:1]):
+        everyday_keys = {key.id for key in old.signing.get(name, ()) if not key.is_passkey}
+        if everyday_keys & revoking:
             revoking.add(agent.id)
     return frozenset(revoking | _earlier_keys(revoking, context) if revoking else ())
 

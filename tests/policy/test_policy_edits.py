@@ -191,7 +191,7 @@ def test_an_administrator_whose_keys_were_revoked_returns_to_the_root_with_new_k
     assert key("carol/2") in proposal.root.keys
 
 
-def test_a_spare_key_and_the_laptop_keys_are_revoked_independently() -> None:
+def test_a_spare_key_and_the_primary_key_are_revoked_independently() -> None:
     org = org_from_file()
     apply_edit(org, SPARE)
     laptop, spare = ({"revoke": frozenset({fingerprint(key(label))})} for label in ("carol", "carol/spare"))
@@ -202,7 +202,28 @@ def test_a_spare_key_and_the_laptop_keys_are_revoked_independently() -> None:
         draft_edit(org, enrollment("carol/spare"), **laptop), "carol", "carol/spare carol/spare/witness"
     )
     assert revoked(draft_edit(org, **laptop)) == key_ids("carol carol/witness")
-    assert holds(draft_edit(org, **spare), "carol", "carol carol/witness")
+    assert holds(draft_edit(org, **spare), "carol", "carol")
+    rejoined = enrollment("carol", agent="carol/2/witness")
+    assert holds(draft_edit(org, rejoined, **spare), "carol", "carol carol/2/witness")
+
+
+def test_a_thief_cannot_keep_the_agent_key_by_swapping_the_primary_key_and_the_spare_key() -> None:
+    org = org_from_file()
+    apply_edit(org, SPARE)
+    policy = org.state.policy
+    swapped = tuple(replace(signer, keys=signer.keys[::-1]) for signer in policy.signers)
+    org.change(signers=swapped)
+
+    proposal = draft_edit(org, revoke=frozenset({fingerprint(key("carol"))}))
+    assert revoked(proposal) == key_ids("carol carol/witness")
+
+
+def test_revoking_a_passkey_keeps_the_agent_key() -> None:
+    org = org_from_file()
+    apply_edit(org, replace(enrollment("carol/phone", voucher="carol"), agent_key=None))
+
+    proposal = draft_edit(org, revoke=frozenset({fingerprint(key("carol/phone"))}))
+    assert holds(proposal, "carol", "carol carol/witness")
 
 
 def test_the_revocation_cutoff_defaults_to_a_week_before_the_block_unless_since_is_given() -> None:
@@ -238,7 +259,9 @@ def test_revoking_by_name_revokes_all_of_a_signers_current_and_former_keys() -> 
     apply_edit(org, enrollment("carol/2", agent="carol/witness", voucher="carol"))
     apply_edit(org, replace(SPARE, voucher=key("carol/2")))
     org.block("carol", "alice bob", keys=key_ids("carol/spare"))
-    assert revoked(draft_edit(org)) == key_ids("carol carol/spare"), "with the earlier, retired key"
+    assert revoked(draft_edit(org)) == key_ids("carol carol/spare carol/witness"), (
+        "with the earlier, retired key"
+    )
     assert revoked(draft_edit(org, revoke=names("carol"))) == key_ids(
         "carol carol/2 carol/spare carol/witness"
     )
