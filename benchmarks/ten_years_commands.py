@@ -26,7 +26,7 @@ from benchmarks.ten_years import VETERAN, GeneratedHistory
 from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.errors import ExitCode
-from tests.harness.process_org import OPERATOR, open_process_org
+from tests.harness.process_org import open_process_org
 
 _MAX_RATIO: Final = 1.5
 _MAX_JOIN_MIB: Final = 250
@@ -115,7 +115,7 @@ def _compare_everyday_commands(old: GeneratedHistory, young: GeneratedHistory, r
 
 def _measure_join(org: GeneratedHistory) -> None:
     print("\nA new agent joins the old organization: seconds and MiB", flush=True)
-    invitation = org.team.run(OPERATOR, f"coordinator invite {_JOINER} --json").json["invitation"]
+    invitation = org.team.invite(f"add {_JOINER} security", by=VETERAN)
     code = org.team.code_option(VETERAN)
     joining, output = _run(org, _JOINER, f"join {invitation} --new-key --no-passphrase {code} --yes")
     listing, _ = _run(org, _JOINER, "list")

@@ -12,7 +12,7 @@ import pytest
 from quorumseal.proofs.strict_json.objects import field_specs
 from quorumseal.statements.notes import RequestNotes
 from quorumseal.statements.policy_settings import PolicySettings
-from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg, open_process_org
+from tests.harness.process_org import CommandResult, ProcessOrg, open_process_org
 from tests.verifier_go.programs import PROJECT, run
 
 EXAMPLE: Final = PROJECT / "examples/go-approver"
@@ -20,7 +20,7 @@ EXAMPLE: Final = PROJECT / "examples/go-approver"
 
 def add_bob(org: ProcessOrg) -> None:
     """Add bob as the guide describes: with a classical key, and without making him a witness."""
-    invitation = org.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
+    invitation = org.invite("add bob security")
     options = "--home approver --new-key --classical --no-passphrase --json"
     reply = org.join("bob", invitation, options).json["reply"]
     policy = org.run("alice", "policy show --toml").out

@@ -41,6 +41,7 @@ from quorumseal.frozen import fields
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Request, Statement
+from quorumseal.proofs.signatures.authenticators import is_page_origin
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import check_digest, check_name, digest_of
@@ -317,6 +318,8 @@ class CoordinatorServicer:
         require(slot.caller.is_in_root, "invitation.not_allowed")
         require(request.name != slot.caller.name, "invitation.not_allowed")
         require(len(request.secret) == CODE_BYTES, "message.malformed")
+        page = request.approval_page or None
+        require(page is None or is_page_origin(page), "message.malformed")
         try:
             name = check_name(request.name)
         except FormatError:
@@ -325,7 +328,7 @@ class CoordinatorServicer:
             name=name, organization=self._membership.organization, address="", code=request.secret
         )
         key = Key.of(invitation.key.public)
-        await slot.in_writer(self._writer, partial(take_invitation, name, key, slot.caller))
+        await slot.in_writer(self._writer, partial(take_invitation, name, key, page, slot.caller))
         await slot.in_thread(self._membership.refresh)
         return wire.CreateInvitationResponse()
 

@@ -2,7 +2,7 @@
 """The commands for the operator, who runs the coordinator's server.
 
 Each ``*_command`` module implements one command. ``init_command`` creates a data directory with the help of
-``new_data_dir``, ``invite_command`` invites new members, and ``run_command`` starts the server.
+``new_data_dir``, ``invite_command`` creates invitations, and ``run_command`` starts the server.
 ``doctor_checks`` has the coordinator's diagnostics, and ``demo`` has ``quorumseal try``.
 
 ``backup_command`` and ``restore_command`` handle disaster recovery. ``restore`` loads backups and log exports

@@ -25,12 +25,11 @@ def invite_all(
     names: Iterable[str],
     *,
     auditor: bool = False,
-    page: str | None = None,
 ) -> dict[str, Invitation]:
-    """Create and store an invitation for each name. For a passkey, ``page`` is the approval page's origin."""
+    """Create and store an invitation for each name."""
     invitations = make_invitations(settings, names)
     for invitation in invitations.values():
-        invite(transaction, invitation, auditor=auditor, page=page, at=datetime.now(UTC))
+        invite(transaction, invitation, auditor=auditor, at=datetime.now(UTC))
     return invitations
 
 

@@ -5,8 +5,7 @@ import sys
 from argparse import ArgumentParser
 from typing import Final
 
-from coordinator.commands import phone_invitation
-from coordinator.commands.invitations import INVITATION_LIMITS, draw_invitations, invite_all
+from coordinator.commands.invitations import INVITATION_LIMITS, draw_invitations, invite_all, make_invitations
 from coordinator.membership.operator_changes import set_absent, withdraw
 from coordinator.server.bootstrap import store_first_policy_draft
 from coordinator.server.database_checks import check_database
@@ -24,16 +23,19 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.messages.policy_errors import explain_policy_error
 from quorumseal.policy.report_types import PolicyError
 from quorumseal.record.severity import Severity
+from quorumseal.replay.log_state import LogState
+from quorumseal.statements.policy_settings import agent_keys_of
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
-Invite a new signer or an auditor, and print the command that they run to join.
-This replaces their earlier invitation. The coordinator can keep running.
+Invite an auditor or an initial signer. This replaces their earlier invitation.
+If an initial signer is away, --withdraw lets the setup continue, and the first
+policy lists that signer without keys. The coordinator can keep running.
 
-Anyone who joins can read the log. Only the policy administrators can give them
-a role. If an initial signer is away, --withdraw lets the setup continue, and
-the first policy lists that signer without keys."""
+After the setup, administrators invite signers with "quorumseal team add". For
+an existing signer, this command prints an invitation that only gives their
+agent the coordinator's address and certificate."""
 
 
 class Options(CommandOptions, DataDirOption):
@@ -41,7 +43,7 @@ class Options(CommandOptions, DataDirOption):
 
     name: str
     auditor: bool
-    phone: bool
+    locked_out: bool
     withdraw: bool
 
 
@@ -49,7 +51,9 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", type=read_name, help="the name to use for them in the policy")
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--auditor", action="store_true", help="invite a read-only member with no signing key")
-    kind.add_argument("--phone", action="store_true", help="invite a signer who approves with a passkey")
+    kind.add_argument(
+        "--locked-out", action="store_true", help="invite an administrator whom no colleague can invite"
+    )
     kind.add_argument("--withdraw", action="store_true", help="cancel the invitation and any pending keys")
     add_directory_option(parser)
 
@@ -60,24 +64,40 @@ def run(options: Options) -> int:
         with settings.open_database() as storage:
             if options.withdraw:
                 _withdraw(settings, storage, options.name, as_json=options.json)
-            elif options.phone:
-                _invite_passkey(settings, storage, options.name, as_json=options.json)
             else:
-                _invite(settings, storage, options.name, auditor=options.auditor, as_json=options.json)
+                _invite(settings, storage, options)
     return ExitCode.DONE
 
 
-def _invite(
-    settings: CoordinatorSettings, storage: Storage, name: str, *, auditor: bool, as_json: bool
-) -> None:
-    is_created = check_database(settings, storage) is not None
+def _invite(settings: CoordinatorSettings, storage: Storage, options: Options) -> None:
+    name = options.name
+    state = check_database(settings, storage)
+    if state is None or options.auditor:
+        _register(settings, storage, options, is_created=state is not None)
+    elif options.locked_out:
+        # Inviting needs an administrator's agent key. If those are all lost or blocked, the administrators
+        # could otherwise never use their spare or offline keys.
+        if name not in state.root.persons:
+            raise _ask_administrator_error(state, name)
+        _register(settings, storage, options, is_created=True)
+    elif any(agent.name == name for agent in agent_keys_of(state.policy)):
+        _show_address(settings, name, as_json=options.json)
+    else:
+        raise _ask_administrator_error(state, name)
+
+
+def _register(settings: CoordinatorSettings, storage: Storage, options: Options, *, is_created: bool) -> None:
+    """Store and print an invitation that can enroll keys."""
+    name = options.name
+    auditor = options.auditor
     with storage.writing() as transaction:
         if not is_created and (name in store_first_policy_draft(transaction, settings)) == auditor:
             raise _initial_setup_error(settings, name, auditor=auditor)
         if not is_created:
             set_absent(transaction, name, is_absent=False)
         invitations = invite_all(transaction, settings, [name], auditor=auditor)
-    if as_json:
+
+    if options.json:
         print_json({"done": True, "invitation": str(invitations[name])})
         return
     screen = Screen(sys.stdout)
@@ -87,14 +107,28 @@ def _invite(
     draw_invitations(screen, invitations.values())
 
 
-def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
-    if check_database(settings, storage) is None:
-        reason = f"{settings.organization} has not been created yet, and initial signers cannot use a phone"
-        raise UserFacingError("usage.arguments", reason, "Use --phone after the initial setup is complete.")
-    page = phone_invitation.read_page(settings.directory.settings_file)
-    with storage.writing() as transaction:
-        invitations = invite_all(transaction, settings, [name], page=page)
-    phone_invitation.show_invitation(invitations[name], page, as_json=as_json)
+def _show_address(settings: CoordinatorSettings, name: str, *, as_json: bool) -> None:
+    """Print an invitation that is not registered, and therefore gives no access."""
+    invitation = make_invitations(settings, [name])[name]
+    if as_json:
+        print_json({"done": True, "invitation": str(invitation)})
+        return
+
+    screen = Screen(sys.stdout)
+    screen.say(Severity.FACT, f"This invitation points the existing agent of {name} to this coordinator.")
+    screen.line(f'It cannot enroll keys. For new keys, an administrator runs "quorumseal team reset {name}".')
+    draw_invitations(screen, [invitation])
+
+
+def _ask_administrator_error(state: LogState, name: str) -> UserFacingError:
+    is_signer = any(signer.name == name for signer in state.policy.signers)
+    subcommand = f"reset {name}" if is_signer else f"add {name} ROLE"
+    return UserFacingError(
+        "invitation.not_allowed",
+        f"After the initial setup, only a policy administrator can invite {name} as a signer",
+        "For read-only access, use --auditor. Otherwise, ask an administrator to run:",
+        command=f"quorumseal team {subcommand}",
+    )
 
 
 def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: bool) -> UserFacingError:
@@ -105,7 +139,8 @@ def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: b
     return UserFacingError(
         "usage.arguments",
         f"{settings.organization} has not been created yet, and {name} is not one of its initial signers",
-        f"Wait until the initial setup is complete, or add {name} to {policy_file}. Then run:",
+        f"An administrator can invite {name} after the setup. To invite {name} now, add them to "
+        f"{policy_file}, and run:",
         command=f"quorumseal coordinator invite {name}",
     )
 

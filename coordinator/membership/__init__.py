@@ -6,6 +6,9 @@ signer's public keys. A policy administrator then includes those keys in a *prop
 When enough administrators have signed the proposal, the coordinator appends the policy to the log. Until
 then, all of this data is in the database's key-value store (see ``store``), outside the log.
 
+After the initial setup, the policy administrators invite signers. The operator invites only auditors, and
+administrators who are locked out. A signer whom no policy lists has access only while the invitation lasts.
+
 ``members`` combines the stored data with the active policy to determine who can call the API. ``enrollments``
 validates the keys that members submit, and ``operator_changes`` has the changes that the operator's commands
 make. ``membership`` caches the result in a running coordinator and keeps it up to date. It also collects the

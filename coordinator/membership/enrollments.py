@@ -15,7 +15,6 @@ from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.replay.key_blocks import active_votes
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.statements.policy_settings import agent_keys_of
 
@@ -63,12 +62,19 @@ def enroll(
 
 
 def invite_as(
-    sponsor: Caller, transaction: Transaction, members: MemberDirectory, name: str, key: Key, *, at: datetime
+    sponsor: Caller,
+    transaction: Transaction,
+    members: MemberDirectory,
+    name: str,
+    key: Key,
+    *,
+    page: str | None,
+    at: datetime,
 ) -> None:
     """Store an administrator's invitation in place of their earlier invitations for the same name.
 
     Other people's invitations stay valid. Otherwise, a thief with one laptop could cancel the enrollment of a
-    victim's new keys, or end an auditor's access.
+    victim's new keys, or end an auditor's access. For a passkey, ``page`` is the approval page's origin.
     """
     own = [entry for entry in members.snapshot.credentials.values() if entry.sponsor_key == sponsor.key.id]
     if any((entry.name, entry.key) == (name, key) for entry in own):
@@ -84,6 +90,7 @@ def invite_as(
         name=name,
         key=key,
         expires=at + INVITATION_LIFETIME,
+        page=page,
         sponsor=sponsor.name,
         sponsor_key=sponsor.key.id,
         previous_keys=members.listed.get(name),
@@ -91,34 +98,19 @@ def invite_as(
     put(transaction, key.id, invitation)
 
 
-def store_sponsored_invitations(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
-    """Store the invitations contained in votes to block a key, because the next policy discards the votes."""
-    if members.state is None:
-        return
-    in_use = set(_owners_of_keys(members, but=None))
-    for vote in active_votes(members.state.votes, members.blocked, at=at):
-        if (key := vote.invitation) is not None and key.id not in in_use:
-            in_use.add(key.id)
-            expires, previous_keys = vote.at + INVITATION_LIFETIME, members.listed.get(vote.owner)
-            invitation = EnrollmentCredential(
-                name=vote.owner,
-                key=key,
-                expires=expires,
-                sponsor=vote.signer,
-                sponsor_key=vote.key,
-                previous_keys=previous_keys,
-            )
-            put(transaction, key.id, invitation)
-
-
 def retire_credentials(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
     """Mark ended credentials so that a later policy cannot reactivate them, and delete old credentials."""
     for name, credential in members.snapshot.credentials.items():
-        if name in members.active_credentials and credential.envelope is not None:
-            continue
+        is_active = name in members.active_credentials
+        if is_active and credential.envelope is not None:
+            access_ends = members.find_end_of_access(credential)
+            if access_ends is None or at < access_ends:
+                continue
+            is_active = False
+
         if credential.expires is None or credential.expires + _RETENTION < at:
             remove(transaction, EnrollmentCredential, name)
-        elif name not in members.active_credentials and not credential.is_over:
+        elif not is_active and not credential.is_over:
             put(transaction, name, replace(credential, is_over=True))
 
 

@@ -32,6 +32,8 @@ class Caller(Frozen):
     """The key's ID if it is a witness key. This is None for a blocked key, so its reports are ignored."""
     is_listed: bool = False
     """Whether the policy lists this key, which it does not for auditors or people who are joining."""
+    expires: datetime | None = None
+    """When the access of a signer who is joining ends, unless a policy lists the key by then."""
     start_for_job: Callable[[Any], Any] | None = None
     """For a CI job with an OIDC token, the handler of the only RPC that it can make: requesting a release."""
     ticket_for: str | None = None
@@ -73,7 +75,7 @@ class MemberDirectory:
         members = {signer.name for signer in self.state.root.signers} if self.state else set()
         agents = agent_keys_of(self.state.policy) if self.state else ()
         root_agents = {agent.key for agent in agents if agent.name in members}
-        for name, listed, account, is_invitation in self._api_keys():
+        for name, listed, account, is_invitation, expires in self._api_keys():
             key = load_key(listed)
             if key is not None and key.scheme is Scheme.ED25519:
                 found[key.raw] = Caller(
@@ -83,6 +85,7 @@ class MemberDirectory:
                     is_invitation=is_invitation,
                     is_blocked=listed.id in self.blocked,
                     is_listed=account == listed.id,
+                    expires=expires,
                     is_in_root=listed in root_agents,
                     witness=listed.id if listed in witnesses and listed.id not in self.blocked else None,
                 )
@@ -107,21 +110,32 @@ class MemberDirectory:
             invited=tuple(sorted(invited)),
         )
 
-    def _api_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
-        """Yield the name, key, account, and invitation flag for each key that can authenticate."""
+    def find_end_of_access(self, credential: EnrollmentCredential) -> datetime | None:
+        """Return when a pending enrollment ends, and with it the access to the log that it gives.
+
+        No policy ever lists an auditor, so an auditor's access lasts until it is withdrawn. The initial
+        signers can wait for each other without a limit, because there is no log to read yet.
+        """
+        if credential.is_for_auditor or self.state is None:
+            return None
+        return credential.expires
+
+    def _api_keys(self) -> Iterator[tuple[str, Key, str, bool, datetime | None]]:
+        """Yield the name, key, account, invitation flag, and expiry of each key that can authenticate."""
         # An expired or used invitation can still authenticate, so that its holder gets a specific error.
         for credential in self.snapshot.credentials.values():
             # Passkey invitations are excluded, because a tampered approval page could steal their secret.
             if credential.is_invitation and credential.page is None:
-                yield credential.name, credential.key, _account_of(credential), True
+                yield credential.name, credential.key, _account_of(credential), True, None
         # An agent key that was enrolled with a signing key has no access until a policy lists it. Otherwise,
         # someone who stole the signing key could use it to keep access.
         for credential in self.active_credentials.values():
             enrollment = credential.enrollment
             if credential.is_invitation and enrollment is not None and enrollment.agent_key is not None:
-                yield credential.name, enrollment.agent_key, _account_of(credential), False
+                expires = self.find_end_of_access(credential)
+                yield credential.name, enrollment.agent_key, _account_of(credential), False, expires
         for agent in () if self.state is None else agent_keys_of(self.state.policy):
-            yield agent.name, agent.key, agent.key.id, False
+            yield agent.name, agent.key, agent.key.id, False, None
 
     def _has_ended(self, credential: EnrollmentCredential) -> bool:
         """Return whether a credential is withdrawn, is superseded by a policy, or uses an invalid key."""
@@ -132,8 +146,6 @@ class MemberDirectory:
             and credential.sponsor_key not in self.listed.get(credential.sponsor, frozenset()) - self.blocked
         ):
             return True
-        if credential.sponsor is None and credential.enrollment is None:
-            return False
         previous_keys, has = credential.previous_keys or frozenset(), self.listed.get(credential.name)
         if has is None:
             return credential.previous_keys is not None

@@ -13,12 +13,7 @@ from typing import Final
 
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.recovery import read_marks
-from coordinator.membership.enrollments import (
-    enroll,
-    invite_as,
-    retire_credentials,
-    store_sponsored_invitations,
-)
+from coordinator.membership.enrollments import enroll, invite_as, retire_credentials
 from coordinator.membership.members import Caller, MemberDirectory
 from coordinator.membership.store import (
     MembershipSnapshot,
@@ -264,7 +259,11 @@ class Membership:
 
     def find_caller(self, bare_key: bytes) -> Caller | None:
         """Return the caller that has this raw public key, or None. This does not access the database."""
-        return self.directory.callers.get(bare_key)
+        caller = self.directory.callers.get(bare_key)
+        # Maintenance also ends expired access, but it does not run while the coordinator cannot write.
+        if caller and caller.expires and caller.expires <= self._writer.clock.now():
+            return None
+        return caller
 
     def refresh(self) -> None:
         """Reload the membership data from the database if it has changed."""
@@ -302,9 +301,9 @@ def _members_of(batch: Batch) -> MemberDirectory:
     return MemberDirectory(load_membership(batch.transaction), batch.state_machine.state)
 
 
-def take_invitation(name: str, key: Key, sponsor: Caller, batch: Batch) -> None:
+def take_invitation(name: str, key: Key, page: str | None, sponsor: Caller, batch: Batch) -> None:
     """Store an invitation that a policy administrator has created. This is a work item for the writer."""
-    invite_as(sponsor, batch.transaction, _members_of(batch), name, key, at=batch.state_machine.at)
+    invite_as(sponsor, batch.transaction, _members_of(batch), name, key, page=page, at=batch.state_machine.at)
 
 
 def take_enrollment(envelope: Envelope, organization: str, batch: Batch) -> str:
@@ -317,11 +316,7 @@ def take_enrollment(envelope: Envelope, organization: str, batch: Batch) -> str:
 
 
 def run_maintenance(batch: Batch) -> None:
-    """Store sponsored invitations, retire ended credentials, and update proposals.
-
-    This runs in the writer.
-    """
+    """Retire ended credentials, and update proposals. This runs in the writer."""
     members = _members_of(batch)
-    store_sponsored_invitations(batch.transaction, members, at=batch.state_machine.at)
     retire_credentials(batch.transaction, members, at=batch.state_machine.at)
     maintain_proposals(batch.transaction, members, at=batch.state_machine.at)

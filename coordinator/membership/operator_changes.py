@@ -3,6 +3,7 @@
 
 from datetime import datetime
 
+from coordinator.log.head import load_head
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.store import (
     INVITATION_LIFETIME,
@@ -44,19 +45,21 @@ def set_absent(transaction: Transaction, name: str, *, is_absent: bool) -> None:
         put(transaction, "", replace(bootstrap, absent=absent or None))
 
 
-def invite(
-    transaction: Transaction,
-    sent: Invitation,
-    *,
-    auditor: bool = False,
-    page: str | None = None,
-    at: datetime,
-) -> None:
+def invite(transaction: Transaction, sent: Invitation, *, auditor: bool = False, at: datetime) -> None:
     """Register an invitation, and withdraw earlier invitations for its name. Its secret is never stored."""
     name, key = check_name(sent.name), Key.of(sent.key.public)
     withdraw(transaction, name)
-    expires = truncate_to_milliseconds(at) + INVITATION_LIFETIME
-    credential = EnrollmentCredential(name=name, key=key, expires=expires, is_for_auditor=auditor, page=page)
+
+    # The invitation records the name's current keys, so that it ends if they are replaced or removed.
+    head = load_head(transaction)
+    members = MemberDirectory(load_membership(transaction), head.state if head else None)
+    credential = EnrollmentCredential(
+        name=name,
+        key=key,
+        expires=truncate_to_milliseconds(at) + INVITATION_LIFETIME,
+        is_for_auditor=auditor,
+        previous_keys=members.listed.get(name),
+    )
     put(transaction, key.id, credential)
 
 

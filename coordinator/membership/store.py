@@ -52,12 +52,12 @@ class EnrollmentCredential(MembershipItem):
     page: str | None = None
     """If set, the invitation can enroll only a passkey for the approval page at this web origin."""
     sponsor: Name | None = None
-    """The administrator who created this invitation, or the member whose vote to block a key contains it."""
+    """The administrator who created this invitation, or None if the operator created it."""
     sponsor_key: Digest | None = None
     """The ID of the key that the sponsor used. The invitation ends if that key is blocked or removed."""
     envelope: Envelope | None = None
     previous_keys: frozenset[Digest] | None = None
-    """The key IDs listed for this name when the credential was sponsored or used. None for a new signer."""
+    """The key IDs listed for this name when the credential was created or used. None for a new signer."""
     is_withdrawn: bool = False
     is_over: bool = False
 

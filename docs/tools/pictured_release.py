@@ -62,7 +62,7 @@ def create_organization(
         settings.write(_SETTINGS.format(dashboard=dashboard, page=PAGE, port=mail.port))
     team.serve()
     eventually(lambda: is_listening(int(dashboard.rpartition(":")[2])))
-    phone.open(team.run(OPERATOR, "coordinator invite carol --phone --json").json["invitation"])
+    phone.open(team.invite(f"add carol release --phone {PAGE}"))
     save(phone.page, directory / "phone-join.png")
     phone.tap("Create my passkey", "Now call")
     save(phone.page, directory / "phone-code.png")

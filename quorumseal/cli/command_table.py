@@ -104,7 +104,7 @@ COMMANDS: Final = {
         "quorumseal.cli.doctor_command", "Diagnose problems with an agent or a coordinator", "healthy"
     ),
     "coordinator init": Command(f"{_OPERATOR}.init_command", "Create a coordinator and invite its signers"),
-    "coordinator invite": Command(f"{_OPERATOR}.invite_command", "Invite a new signer or an auditor"),
+    "coordinator invite": Command(f"{_OPERATOR}.invite_command", "Invite an auditor or an initial signer"),
     "coordinator run": Command(f"{_OPERATOR}.run_command", "Run the coordinator"),
     "coordinator backup": Command(f"{_OPERATOR}.backup_command", "Back up the coordinator while it runs"),
     "coordinator restore": Command(f"{_OPERATOR}.restore_command", "Restore from a backup or a log export"),

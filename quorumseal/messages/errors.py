@@ -481,7 +481,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("invitation.too_many", "You already have {limit} invitations for people who are not in the policy yet",
      "Add those people first, or ask another administrator to run this command."),
     ("invitation.used", "This invitation was already used",
-     "If you did not use it, notify the operator now. A new invitation cancels the access that it gave."),
+     "If you did not use it, notify the operator now. Withdrawing it ends the access that it gave."),
     ("enrollment.unauthorized",
      "The new keys are not authorized by an invitation or by a listed key of this signer", *_INVITE),
     ("enrollment.keys", "A signer must join with a signing key, and an auditor must join without one",

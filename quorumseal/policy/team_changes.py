@@ -66,7 +66,7 @@ def add_signer(
 
 def set_roles(config: PolicyConfig, name: str, roles: Set[str]) -> PolicyConfig:
     """Give a signer exactly these roles."""
-    _check_listed(config, {name})
+    check_listed(config, {name})
     return _with_roles(config, name, frozenset(roles) - {EVERYONE}, is_machine=name in config.machines)
 
 
@@ -82,7 +82,7 @@ def set_accounts(config: PolicyConfig, name: str, numbers: Mapping[str, str]) ->
 
 def find_vacancies(config: PolicyConfig, leaving: Set[str]) -> Vacancies:
     """Return what a successor would have to take over. People without keys do not count as remaining."""
-    _check_listed(config, leaving)
+    check_listed(config, leaving)
     staying = config.roles_of.keys() - leaving - config.without_keys
     needed = [(required.role, required.threshold) for rule in config.rules for required in rule.quorum]
     needed += [(role, 1) for rule in config.rules for role in (*rule.requesters, *rule.veto)]
@@ -136,7 +136,7 @@ def check_can_reset(root: Root, policy: Policy, name: str) -> None:
     A new key does not help, because only keys in the current root of trust can sign the next root. A spare
     key or an offline key does.
     """
-    _check_listed(policy_config_of(root, policy), {name})
+    check_listed(policy_config_of(root, policy), {name})
     lost = keyring_of(policy).signing[name][:1]
     able = [signer.name for signer in root.signers if {*signer.keys} - {*lost}]
     if len(able) < (threshold := count_seats(root.quorum)):
@@ -149,7 +149,8 @@ def _with_roles(config: PolicyConfig, name: str, roles: frozenset[str], *, is_ma
     return replace(config, people={**config.people, name: roles})
 
 
-def _check_listed(config: PolicyConfig, names: Set[str]) -> None:
+def check_listed(config: PolicyConfig, names: Set[str]) -> None:
+    """Raise an error unless all of these names are signers."""
     if unknown := names - config.roles_of.keys():
         name = min(unknown)
         raise invalid("unknown_signer", name=name, suggestion=did_you_mean(name, config.roles_of.keys()))

@@ -17,7 +17,6 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.errors import require
-from quorumseal.frozen import replace
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key
@@ -43,8 +42,6 @@ class BlockVote(JsonObject):
     at: datetime
     owner: Name
     keys: frozenset[Digest]
-    invitation: Key | None = None
-    """The key with which the owner may enroll again. It is set only if two other people voted to block."""
 
 
 def keys_of(owner: str, policy: Policy, root: Root) -> frozenset[str]:
@@ -114,10 +111,6 @@ def add_block(
         owner_keys = (listed for signer in policy.signers if signer.name == owner for listed in signer.keys)
         if all(owner_key.id in blocked or owner_key.is_passkey for owner_key in owner_keys):
             blocked |= block.keys & _agent_keys(owner, policy)
-    # An invitation lets its holder enroll keys in the owner's name. It requires votes from two people other
-    # than the owner, so that a thief with one stolen key cannot obtain an invitation.
-    elif all(len(names - {owner}) >= MIN_BLOCKERS for names in voters.values()):
-        vote = replace(vote, invitation=block.invitation)
     return (*votes, vote), frozenset(blocked)
 
 

@@ -21,7 +21,6 @@ from quorumseal.kernel.documents import MAX_CLOCK_SKEW, Document, read_file, wri
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, read_body
 from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.root_chain import SignedPolicy
-from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.kernel.witness_checks import (
     OutcomeSource,
@@ -47,7 +46,7 @@ from quorumseal.replay.ceremony_state import (
 from quorumseal.replay.cosignatures import CosignatureTracker, CosignedStatus, open_cosignature
 from quorumseal.replay.escalation import is_called_off
 from quorumseal.replay.extensions_and_reports import check_declaration
-from quorumseal.replay.key_blocks import BlockVote, active_votes, add_block, listed_keys
+from quorumseal.replay.key_blocks import BlockVote, add_block, listed_keys
 from quorumseal.replay.log_store import LogHistory, LogStore, StoredEntry
 from quorumseal.replay.outcome_list import InheritedOutcomes, list_outcomes, list_revocations
 from quorumseal.replay.policy_lookup import (
@@ -168,11 +167,6 @@ class LogState(Frozen):
     def lagging_publishers(self) -> list[LaggingAgent]:
         """The publishers that lack a stop. Other agents that lack one are never a finding."""
         return [agent for agent in self.stops.lagging if agent.owner in publishers_of(self.policy)]
-
-    def invitations(self, *, at: datetime) -> list[tuple[str, Key]]:
-        """Return the owner's name and the invitation key for each key block that lets its owner re-enroll."""
-        votes = active_votes(self.votes, self.blocked, at=at)
-        return [(vote.owner, vote.invitation) for vote in votes if vote.invitation]
 
 
 class StagedEntry(Frozen):

@@ -167,8 +167,9 @@ class GrpcTransport:
         request = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json()))
         self._call(request, wire.SubmitProposalResponse)
 
-    def create_invitation(self, name: str, secret: bytes) -> None:
-        self._call(wire.CreateInvitationRequest(name=name, secret=secret), wire.CreateInvitationResponse)
+    def create_invitation(self, name: str, secret: bytes, page: str | None = None) -> None:
+        request = wire.CreateInvitationRequest(name=name, secret=secret, approval_page=page or "")
+        self._call(request, wire.CreateInvitationResponse)
 
     def needs_signing_key(self) -> bool:
         """Ask whether the caller's invitation is for a signer. An auditor does not need a signing key."""

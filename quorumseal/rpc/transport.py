@@ -167,8 +167,11 @@ class Transport(LogSource, Protocol):
     def put_proposal(self, proposal: Proposal) -> None:
         """Propose a policy change, or add signatures to an existing proposal."""
 
-    def create_invitation(self, name: str, secret: bytes) -> None:
-        """As a policy administrator, register the secret of an invitation for the signer ``name``."""
+    def create_invitation(self, name: str, secret: bytes, page: str | None = None) -> None:
+        """As a policy administrator, register the secret of an invitation for the signer ``name``.
+
+        For a passkey, ``page`` is the origin of the approval page.
+        """
 
     def enroll(self, enrollment: Envelope) -> None:
         """Submit the public keys of a new signer, or the replacement keys of an existing signer."""

@@ -19,7 +19,6 @@ from quorumseal.errors import FormatError, QuorumsealError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Predicate
 from quorumseal.kernel.policy import Policy
-from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
@@ -159,8 +158,6 @@ class KeyBlock(Statement, kw_only=True):
     owner: Name
     keys: frozenset[Digest]
     """The IDs of the signing keys and agent keys to block."""
-    invitation: Key | None = None
-    """The key with which the owner may enroll new keys. It is ignored until two colleagues have voted."""
     reason: Digest | None = None
 
 

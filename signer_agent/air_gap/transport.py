@@ -86,7 +86,7 @@ class OfflineTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self._add(proposal)
 
-    def create_invitation(self, name: str, secret: bytes) -> None:  # noqa: ARG002
+    def create_invitation(self, name: str, secret: bytes, page: str | None = None) -> None:  # noqa: ARG002
         raise _needs_network("Creating an invitation")
 
     def enroll(self, enrollment: Envelope) -> None:

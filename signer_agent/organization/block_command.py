@@ -25,7 +25,6 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
-from signer_agent.organization.introductions import build_invitation
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
 from signer_agent.startup import open_agent
@@ -33,8 +32,7 @@ from signer_agent.startup import open_agent
 ABOUT = """\
 Block a signer's keys, so that the coordinator rejects them immediately.
 
-A block requires either the keys' owner or any two people. The second person
-receives an invitation for the owner's new computer.
+A block requires either the keys' owner or any two people.
 
 Your users continue to trust the keys until the policy administrators revoke
 them with "quorumseal policy sign"."""
@@ -69,20 +67,18 @@ def run(options: Options) -> int:
     with open_agent(options) as agent:
         state = agent.sync()
         keys = _choose_keys(agent, state, name, options.key)
-        invitation, is_locked_out = None, False
+        is_locked_out = False
         if keys:
-            invitation, is_locked_out = _block(agent, screen, name, keys, options.reason, yes=options.yes)
+            is_locked_out = _block(agent, screen, name, keys, options.reason, yes=options.yes)
         is_blocked = is_locked_out or {key.id for key in keys} <= agent.state.blocked
         if options.json:
             fingerprints = list(map(fingerprint, keys))
-            print_json({"done": True, "blocked": is_blocked, "keys": fingerprints, "invitation": invitation})
+            print_json({"done": True, "blocked": is_blocked, "keys": fingerprints})
         elif not keys:
             screen.say(Severity.PROVED, f"The policy no longer lists any keys for {name}.")
             screen.command("To see the revoked keys:", agent.home.command("policy show --keys"))
         elif is_blocked:
-            _draw_blocked(
-                agent, screen, name, invitation, Severity.CLAIM if is_locked_out else Severity.PROVED
-            )
+            _draw_blocked(agent, screen, name, Severity.CLAIM if is_locked_out else Severity.PROVED)
         elif agent.is_air_gapped:
             screen.say(Severity.WAITING, f"You signed the block. {TRANSFER_HINT}")
         else:
@@ -117,30 +113,27 @@ def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[st
 
 def _block(
     agent: Agent, screen: Screen, name: str, keys: list[Key], reason: str | None, *, yes: bool
-) -> tuple[str | None, bool]:
+) -> bool:
     """Ask for confirmation, and then sign and send a block.
 
     Returns:
-        An invitation for the owner's new computer if this block made the invitation valid, and whether the
-        coordinator now rejects this agent because the user blocked their own keys.
+        Whether the coordinator now rejects this agent because the user blocked their own keys.
     """
     state, ids = agent.state, frozenset(key.id for key in keys)
     reasons = [attach(reason.encode())] if reason else []
-    invitation = None if name == agent.settings.name or agent.is_air_gapped else build_invitation(agent, name)
     block = KeyBlock(
         signer=agent.settings.name,
         signed_at=now(),
         policy=state.policy.digest,
         owner=name,
         keys=ids,
-        invitation=Key.of(invitation.key.public) if invitation else None,
         reason=reasons[0].digest if reasons else None,
     )
     try:
         check_draft(agent, block)
     except QuorumsealError as error:
         if error.code == "block.repeated":
-            return None, False
+            return False
         raise
     screen.say(Severity.WAITING, f"Block these keys of {name}? Only a new policy can unblock them.")
     agent_key = keyring_of(state.policy).agents.get(name)
@@ -154,32 +147,23 @@ def _block(
         screen.say(Severity.WARNING, warning, indent=GAP)
     confirm(yes=yes)
     try:
-        state = sign_and_send(agent, block, reasons)
+        sign_and_send(agent, block, reasons)
     except QuorumsealError as error:
         # After blocking its own agent key, the agent can no longer read the log to confirm the block.
         if (error.code, name) == ("key.blocked", agent.settings.name):
-            return None, True
+            return True
         raise
-    return str(invitation) if (name, block.invitation) in state.invitations(at=now()) else None, False
+    return False
 
 
-def _draw_blocked(
-    agent: Agent, screen: Screen, name: str, invitation: str | None, severity: Severity
-) -> None:
+def _draw_blocked(agent: Agent, screen: Screen, name: str, severity: Severity) -> None:
     screen.say(severity, f"The keys of {name} are blocked. Your users trust them until they are revoked.")
-    if invitation is None:
-        screen.command(
-            "For a new computer, ask the operator to run:", f"quorumseal coordinator invite {name}"
-        )
-    else:
-        screen.command(
-            f"Give {name} this invitation. Use a channel that the thief cannot read or write to, which may"
-            f" rule out {name}'s email and chat:",
-            invitation,
-        )
-        screen.command(f"On a new computer, {name} pastes it at the prompt of:", "quorumseal join")
     screen.command("To revoke a suspect release:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT"))
     screen.command(
-        f"To replace the keys, the administrators run this with the last TIME when {name}'s keys were safe:",
+        f"To replace the keys, an administrator runs this with the last TIME when {name}'s keys were safe:",
+        agent.home.command(f"team reset {name} --since TIME"),
+    )
+    screen.command(
+        f"If {name} cannot join again right away, revoke the keys first:",
         agent.home.command("policy sign --since TIME"),
     )

@@ -17,7 +17,7 @@ from signer_agent.startup import open_agent
 from signer_agent.team import arguments
 from signer_agent.team.invitations import (
     InvitationOptions,
-    add_invitation_option,
+    add_invitation_options,
     await_enrollments,
     check_may_invite,
 )
@@ -47,7 +47,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("roles", metavar="ROLES", nargs="?", default=frozenset(), type=arguments.read_roles, help=about)
     add("--machine", action="store_true", help="add a machine signer, such as a publisher")
     arguments.add_account_option(parser)
-    add_invitation_option(parser)
+    add_invitation_options(parser)
     arguments.add_team_options(parser)
 
 
@@ -55,7 +55,7 @@ def run(options: Options) -> int:
     name = options.name
     with open_agent(options, waits_seconds=inf if options.is_interactive else 0) as agent:
         check_may_invite(agent)
-        config = _add(agent.state, options, {})
+        config = _add(agent.state, options, {}, has_agent=not options.phone)
         hosts = {job.host for job in config.settings.jobs or () if name in config.people}
         numbers = arguments.choose_accounts(config, name, options, asks_for=hosts)
         # A change that cannot work must fail now, and not after the person has joined.
@@ -69,9 +69,7 @@ def run(options: Options) -> int:
         return propose(agent, config, edit_options, enrollments, as_json=options.json)
 
 
-def _add(
-    state: LogState, options: Options, numbers: Mapping[str, str], *, has_agent: bool = True
-) -> PolicyConfig:
+def _add(state: LogState, options: Options, numbers: Mapping[str, str], *, has_agent: bool) -> PolicyConfig:
     config = add_signer(
         state.root, state.policy, options.name, options.roles, is_machine=options.machine, has_agent=has_agent
     )

@@ -8,12 +8,14 @@ Nothing is saved on this computer. A repeated command continues from what the co
 safe because every administrator confirms the enrolled keys with their owner before signing.
 """
 
+import sys
 import time
-from argparse import ArgumentParser
+from argparse import ArgumentParser, ArgumentTypeError
 from typing import Final
 
 from quorumseal.kernel.signers import Key
 from quorumseal.policy.policy_edits import is_by_invitation
+from quorumseal.proofs.signatures.authenticators import is_page_origin
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Enrollment
@@ -33,10 +35,20 @@ class InvitationOptions(TeamOptions):
 
     name: str
     new_invitation: bool
+    phone: str | None
 
 
-def add_invitation_option(parser: ArgumentParser) -> None:
+def add_invitation_options(parser: ArgumentParser) -> None:
     parser.add_argument("--new-invitation", action="store_true", help="replace an invitation that was lost")
+    about = "invite them to create a passkey on the approval page at this URL"
+    parser.add_argument("--phone", type=_read_page, metavar="URL", help=about)
+
+
+def _read_page(text: str) -> str:
+    origin = text.removesuffix("/")
+    if not is_page_origin(origin):
+        raise ArgumentTypeError("expected the approval page's URL, like https://approve.acme.example")
+    return origin
 
 
 def check_may_invite(agent: Agent) -> None:
@@ -63,9 +75,15 @@ def await_enrollments(agent: Agent, options: InvitationOptions, command: str) ->
     name, screen, pending = options.name, open_screen(as_json=options.json), agent.transport.get_pending()
     if not options.new_invitation and (enrollments := find_enrollments(agent, pending, name)):
         return enrollments
+
+    if options.phone:
+        command += f" --phone {options.phone}"
+    if options.since:  # Without it, the repeated command would assume another time for a theft.
+        command += f" --since {options.since.isoformat()}"
+
     line = voucher = None
     if options.new_invitation or name not in pending.invited:
-        line, voucher = _invite(agent, screen, name)
+        line, voucher = _invite(agent, screen, options)
     else:
         screen.say(Severity.WAITING, f"{name} has an invitation, but has not joined yet.")
         screen.command("If it was lost, create a new one:", agent.home.command(f"{command} --new-invitation"))
@@ -95,9 +113,21 @@ def _poll(agent: Agent, name: str, voucher: Key | None) -> list[Enrollment]:
     return []
 
 
-def _invite(agent: Agent, screen: Screen, name: str) -> tuple[str, Key]:
+def _invite(agent: Agent, screen: Screen, options: InvitationOptions) -> tuple[str, Key]:
     """Register and display a new invitation, and return its line and its public key."""
-    state, invitation = agent.sync(), build_invitation(agent, name)
+    name = options.name
+    state = agent.sync()
+    invitation = build_invitation(agent, name)
+
+    if options.phone:
+        # A minimal installation lacks the library for QR codes, and must still be able to invite others.
+        from signer_agent.team.phone_invitation import draw_link, link_of
+
+        agent.transport.create_invitation(name, invitation.code, options.phone)
+        link = link_of(invitation, options.phone)
+        draw_link(screen, link, name, with_qr_code=sys.stdout.isatty() and not options.json)
+        return link, Key.of(invitation.key.public)
+
     agent.transport.create_invitation(name, invitation.code)
     line = write_invitation(invitation, state, agent.settings.name)
     screen.say(

@@ -7,13 +7,14 @@ from math import inf
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.policy.team_changes import check_can_reset
+from quorumseal.policy.policy_config import policy_config_of
+from quorumseal.policy.team_changes import check_can_reset, check_listed
 from signer_agent.organization.edit_command import propose
 from signer_agent.startup import open_agent
 from signer_agent.team import arguments
 from signer_agent.team.invitations import (
     InvitationOptions,
-    add_invitation_option,
+    add_invitation_options,
     await_enrollments,
     check_may_invite,
     find_enrollments,
@@ -25,7 +26,8 @@ This invites the signer, waits until they have joined again, and proposes the
 new keys. The other administrators then sign with "quorumseal policy sign".
 
 The old keys are removed, but their earlier approvals stay valid. If someone
-else may have the old keys, use "quorumseal key block" instead.
+else may have the old keys, first use "quorumseal key block", and then add
+--since here. With --phone, only the signer's passkey is added or replaced.
 
 You can interrupt this command and run it again. With --yes, or without a
 terminal, it does not wait, and exits with code 5 until the signer has joined."""
@@ -37,7 +39,7 @@ class Options(InvitationOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", type=read_name, help="the signer who needs new keys")
-    add_invitation_option(parser)
+    add_invitation_options(parser)
     arguments.add_team_options(parser)
 
 
@@ -49,12 +51,23 @@ def run(options: Options) -> int:
             [] if options.new_invitation else find_enrollments(agent, agent.transport.get_pending(), name)
         )
         # A passkey has no agent key, and replaces no other key.
-        if not pending or any(enrollment.agent_key for enrollment in pending):
+        replaces_keys = not options.phone
+        if pending:
+            replaces_keys = any(enrollment.agent_key for enrollment in pending)
+
+        if replaces_keys:
             check_can_reset(agent.state.root, agent.state.policy, name)
-            if name == agent.settings.name:
-                reason, command = "You cannot reset your own keys", f"quorumseal team reset {name}"
-                next_step = "Ask another administrator to run:"
-                raise UserFacingError("proposal.not_allowed", reason, next_step, command=command)
+        else:
+            check_listed(policy_config_of(agent.state.root, agent.state.policy), {name})
+
+        if name == agent.settings.name and (replaces_keys or not pending):
+            command = f"quorumseal team reset {name}"
+            if options.phone:
+                command += f" --phone {options.phone}"
+            reason = "You cannot reset your own keys"
+            next_step = "Ask another administrator to run:"
+            raise UserFacingError("proposal.not_allowed", reason, next_step, command=command)
+
         enrollments = await_enrollments(agent, options, f"team reset {name}")
         if not enrollments:
             return ExitCode.WAITING

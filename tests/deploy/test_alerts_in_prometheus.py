@@ -478,8 +478,8 @@ def test_an_ordinary_day_raises_no_alert_and_fills_the_dashboard(site: AlertHarn
     team.run("alice", "policy edit --renew --yes")
     team.sign_proposal("bob")
     team.run("alice", "fetch widget@2.0", exit_code=None)
-    stranger = team.run(OPERATOR, "coordinator invite dan --json").json["invitation"]
-    team.run(OPERATOR, "coordinator invite dan")  # The new invitation replaces the first one.
+    stranger = team.run(OPERATOR, "coordinator invite dan --auditor --json").json["invitation"]
+    team.run(OPERATOR, "coordinator invite dan --auditor")  # The new invitation replaces the first one.
     for _ in range(3):
         joining = f"join {stranger} --new-key --no-passphrase --yes"
         assert team.run("dan", joining, exit_code=None).exit != 0

@@ -98,7 +98,7 @@ def install(server: Server) -> None:
 
 def add_publisher(server: Server, code: str) -> None:
     signers = server.signers
-    invited = server.run("docker compose exec coordinator quorumseal coordinator invite publisher")
+    invited = signers.run("alice", "team add publisher publishers --machine --yes", exit_code=5)
     (invitation,) = re.findall(r"publisher@acme@\S+", invited)
     options = f"--new-key --no-passphrase --yes --code {code}"
     reply = re.findall(r"publisher/\d{5}-\S+", signers.run("publisher", f"join {invitation} {options}"))[0]

@@ -64,7 +64,11 @@ def test_an_organization_keeps_releasing_through_typos_restores_and_an_upgrade(a
 
 def add_publisher(acme: HelmRelease) -> None:
     signers = acme.signers
-    joined = signers.run("publisher", f"{acme.invite('publisher')} --new-key --no-passphrase --json")
+    invited = signers.run("alice", "team add publisher publishers --machine --yes", exit_code=5)
+    (invitation,) = re.findall(r"publisher@acme@\S+", invited)
+    joined = signers.run(
+        "publisher", f"join {invitation} {acme.confirmation()} --new-key --no-passphrase --json"
+    )
     reply = json.loads(joined[joined.index("{") :])["reply"]
 
     def sign_proposal(options: str = "", exit_code: int = 0) -> None:
@@ -309,7 +313,7 @@ def fail_over(
 def check_logged(acme: HelmRelease, acknowledged: Sequence[Acknowledgment]) -> None:
     """Check the log with a new auditor, who must get every entry from the coordinator."""
     acme.wait_for_pods()
-    acme.signers.run("ada", f"{acme.invite('ada', '--auditor')}")
+    acme.signers.run("ada", acme.invite_auditor("ada"))
     logged = set()
     for version in {version for version, _, _ in acknowledged}:
         record = json.loads(acme.signers.run("ada", f"show widget@{version} --json"))["record"]

@@ -89,7 +89,8 @@ class Deployment:
 
     def add_machine(self, name: str, role: str, join: str) -> None:
         """Run a ``join`` command on the agents' server, and add the new machine signer to the policy."""
-        invitation = find(rf"{name}@acme@\S+", self.operate(f"quorumseal coordinator invite {name}"))
+        invited = self.signers.run("alice", f"team add {name} {role} --machine --yes", exit_code=5)
+        invitation = find(rf"{name}@acme@\S+", invited)
         joined = self.agents.run(f"{join} {invitation} --code {self.code()} --yes")
         self.change_policy(f"team add {name} {role} --machine", "--key " + find(rf"{name}/\d\S+", joined))
 

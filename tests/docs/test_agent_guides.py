@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.docs.guide import Guide, RunningExample
-from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
+from tests.harness.process_org import ProcessOrg, open_process_org
 from tests.harness.waiting import eventually
 from tests.keys import ssh
 
@@ -26,10 +26,6 @@ def stop_after(running: RunningExample, text: str) -> None:
     eventually(lambda: text in running.printed or running.process.poll() is not None, repr(text))
     running.process.terminate()
     running.finish()
-
-
-def invite(team: ProcessOrg, name: str) -> str:
-    return str(team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"])
 
 
 def test_a_running_agent_reports_what_is_waiting(team: ProcessOrg) -> None:
@@ -68,7 +64,8 @@ def test_approvers_see_and_save_attached_evidence(team: ProcessOrg) -> None:
 
 def test_a_rebuilder_approves_a_release_that_matches_its_build(team: ProcessOrg) -> None:
     guide = Guide("how-to/rebuild.md", team)
-    invitation = re.findall(r"\S+@acme@\S+", guide.run(OPERATOR, "quorumseal coordinator invite"))[0]
+    invited = guide.run("alice", "quorumseal team add", add="--yes", exit_code=5)
+    invitation = re.findall(r"\S+@acme@\S+", invited)[0]
     guide.run("rebuilder", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
     guide.run("alice", "quorumseal team add", add="--key REPLY --yes")
     team.sign_proposal("bob", f"--key {guide.values['REPLY']}")
@@ -103,6 +100,7 @@ def test_a_signer_moves_to_a_security_key(team: ProcessOrg, monkeypatch: pytest.
             ssh.make_key(file, "ed25519-sk", "", "-w", authenticator)
             ssh.run("ssh-add", "-q", "-S", authenticator, file)
         guide.run("bob", "quorumseal key rotate --key")
-        guide.run("dan", "quorumseal join", add=f"{invite(team, 'dan')} {team.code_option()} --yes")
+        invitation = team.invite("add dan security")
+        guide.run("dan", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
     # test_organization.py runs the commands that rotate a key file.
     guide.check_all_ran(*["quorumseal key rotate", "quorumseal policy sign"] * 2)

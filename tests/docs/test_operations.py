@@ -130,7 +130,6 @@ def test_the_log_key_and_the_address_can_be_changed(team: ProcessOrg) -> None:
     team.serve()
     guide.values["INVITATION"] = invitation_in(guide.run(OPERATOR, "quorumseal coordinator invite"), "bob")
     guide.run("bob", "quorumseal join")
-    guide.run(OPERATOR, "quorumseal coordinator invite bob --withdraw")
     guide.check_all_ran()
     team.run("bob", "doctor")
     join_as_auditor(team)
@@ -182,7 +181,7 @@ def test_a_new_log_keeps_releases_unless_it_retires_them(team: ProcessOrg) -> No
 def test_the_remedies_of_the_troubleshooting_guide_work(team: ProcessOrg) -> None:
     guide = Guide("how-to/troubleshooting.md", team.create_organization())
     guide.run("bob", "quorumseal doctor")
-    guide.run(OPERATOR, "quorumseal coordinator invite dan")
+    guide.run("alice", "quorumseal team add dan", add="--yes", exit_code=5)
     team.release("1.0", approvers="bob")
     guide.run("alice", "quorumseal show")
     team.run("carol", "approve widget@1.0 --yes")

@@ -146,9 +146,11 @@ def test_the_team_recovers_from_a_stolen_laptop(team: ProcessOrg) -> None:
     guide.values["2027-03-01T18:00"] = datetime.now(UTC).isoformat()
     team.release("1.1")
     guide.run("alice", "quorumseal key block")
-    guide.values["INVITATION"] = invitations_in(guide.run("bob", "quorumseal key block"))["carol"]
+    guide.run("bob", "quorumseal key block")
+    invited = guide.run("alice", "quorumseal team reset", add="--yes", exit_code=5)
+    guide.values["INVITATION"] = invitations_in(invited)["carol"]
     guide.run("carol-new", "quorumseal join", add=PLAIN)
-    guide.run("alice", "quorumseal policy sign --since")
+    guide.run("alice", "quorumseal team reset")
     guide.run("bob", "quorumseal policy sign")
     guide.run("alice", "quorumseal request")
     for name in "alice", "bob", "carol-new":

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow
 
 def join(team: ProcessOrg, guide: Guide, computer: str, add: str = "") -> None:
     """Run the guide's invitation and its ``join``, and have the administrators add the machine signer."""
-    invited = guide.run(OPERATOR, "quorumseal coordinator invite")
+    invited = guide.run("alice", "quorumseal team add", exit_code=5)
     guide.values["INVITATION"] = re.findall(r"\S+@acme@\S+", invited)[0]
     guide.run(computer, "quorumseal join", add=add)
     guide.run("alice", "quorumseal team add", add="--yes")
@@ -72,7 +72,7 @@ def test_a_job_can_be_added_to_an_existing_organization(team: ProcessOrg) -> Non
 def test_a_pipeline_with_its_own_key_requests_and_verifies_a_release(team: ProcessOrg) -> None:
     guide = Guide("how-to/ci.md#Use another CI system", team.create_organization())
     runner = team.computer("runner")
-    invitation = team.run(OPERATOR, "coordinator invite ci --json").json["invitation"]
+    invitation = team.invite("add ci jobs --machine")
     guide.run("runner", "quorumseal join", add=f"{invitation} {team.code_option()} --yes")
     team.run("alice", f"team add ci jobs --machine --key {guide.values['REPLY']} --yes")
     team.sign_proposal("bob", f"--key {guide.values['REPLY']}")

@@ -152,7 +152,7 @@ class FakeTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self.proposals.append(proposal)
 
-    def create_invitation(self, _name: str, _key: object) -> None:
+    def create_invitation(self, _name: str, _key: object, _page: str | None = None) -> None:
         self._count("invite")
 
     def enroll(self, _enrollment: Envelope) -> None:

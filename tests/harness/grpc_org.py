@@ -18,7 +18,10 @@ import pytest
 from coordinator.api.api_server import ApiServer
 from coordinator.api.service_calls import JobAdmission, ReleaseKeyCalls
 from coordinator.artifacts.service import ArtifactService, ArtifactSettings
+from coordinator.membership.enrollments import invite_as
+from coordinator.membership.members import MemberDirectory
 from coordinator.membership.operator_changes import invite
+from coordinator.membership.store import load_membership
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.process.server_certificate import make_self_signed
@@ -139,12 +142,26 @@ class GrpcOrg(ExitStack):
         credentials = grpc.ssl_channel_credentials(TLS.certificate)
         return self.enter_context(grpc.secure_channel(self.address, credentials, [*usual, *options]))
 
-    def invite(self, name: str, *, auditor: bool = False, at: datetime | None = None) -> Invitation:
-        """Store and return an invitation for a new member, as the operator would."""
+    def invite(
+        self,
+        name: str,
+        *,
+        auditor: bool = False,
+        by: str = "alice",
+        page: str | None = None,
+        at: datetime | None = None,
+    ) -> Invitation:
+        """Store and return an invitation from ``by``. The operator invites auditors and initial signers."""
         fingerprint = certificate_fingerprint(TLS.certificate)
         invitation = Invitation(name=name, organization="acme", address=self.address, fingerprint=fingerprint)
         with self.storage.writing() as transaction:
-            invite(transaction, invitation, auditor=auditor, at=at or now())
+            if auditor or self.writer.head is None:
+                invite(transaction, invitation, auditor=auditor, at=at or now())
+            else:
+                members = MemberDirectory(load_membership(transaction), self.state)
+                sponsor = members.callers[secret(f"{by}/witness").public.raw]
+                key = Key.of(invitation.key.public)
+                invite_as(sponsor, transaction, members, name, key, page=page, at=at or now())
         self.api._membership.refresh()
         return invitation
 

@@ -28,7 +28,7 @@ class ThresholdOrg:
     def enroll(self, name: str, change: str) -> None:
         """Have a computer join with new keys, and have the administrators make a change that lists them."""
         team = self.team
-        invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
+        invitation = team.invite(change.removeprefix("team "))
         reply = team.join(name, invitation, f"{NEW_KEY} --json").json["reply"]
         self.change_policy(f"{change} --key {reply}")
 

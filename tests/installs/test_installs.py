@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.process_org import ProcessOrg
 from tests.installs.computer import ROOT, NewComputer, open_new_computer
 
 pytestmark = [pytest.mark.slow, pytest.mark.deep("installs"), pytest.mark.timeout(3600)]
@@ -149,7 +149,7 @@ def test_an_air_gapped_agent_is_installed_and_approves_without_network_libraries
     assert "widget 1.0 is approved" in team.run("alice", "submit ../carol/signed.transfer").text
 
     use_installation(team, "dan", computer)
-    invitation = team.run(OPERATOR, "coordinator invite dan --json").json["invitation"]
+    invitation = team.invite("add dan security")
     refusal = team.run("dan", f"join {invitation} --no-passphrase --yes", exit_code=2)
     assert "grpcio" in shlex.split(refusal.err.splitlines()[-1])
     assert list(team.computer("dan").rglob("*.key")) == []

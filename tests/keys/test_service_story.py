@@ -20,7 +20,7 @@ def test_a_machine_signer_joins_rotates_and_approves_with_its_key_in_vault(
     team.environment |= vault.environment
     team.create_organization()
     (team.computer("ci") / "ci-1.pem").write_text(vault.make_key("story-ci"))
-    invitation = team.run(OPERATOR, "coordinator invite ci --json").json["invitation"]
+    invitation = team.invite("add ci engineering --machine")
     join = f"join {invitation} --key hv:story-ci/1#ci-1.pem {team.code_option()} --yes"
     with vault.sealed():
         assert "is sealed" in team.run("ci", join, exit_code=3).text

@@ -20,10 +20,7 @@ publisher = "publisher"
 def add_publisher_and_signing_host(organization: RecoveryScenario) -> None:
     organization.tell("The root adds a publisher with one target, and a signing host.")
     publisher = organization.model.publisher = Member("publisher", "publishers", laptop="publisher")
-    options = f"--key publisher/{organization.join(publisher)}"
-    _adopt_target(
-        organization, options, publisher, other_tables=signing_host.create_release_key(organization)
-    )
+    _adopt_target(organization, publisher, other_tables=signing_host.create_release_key(organization))
 
 
 def add_target(organization: RecoveryScenario) -> None:
@@ -32,11 +29,16 @@ def add_target(organization: RecoveryScenario) -> None:
 
 
 def _adopt_target(
-    organization: RecoveryScenario, options: str = "", publisher: Member | None = None, other_tables: str = ""
+    organization: RecoveryScenario, publisher: Member | None = None, other_tables: str = ""
 ) -> None:
     """Add a target to the policy, and then try to get an earlier release delivered to it."""
     model, machines, name = organization.model, organization.machines, f"site{next(organization.numbers)}"
     drafter, _ = root_quorum = organization.choose_root_quorum()
+    options = ""
+    if publisher:
+        key = organization.join(publisher, "team add publisher publishers --machine", drafter)
+        options = f"--key publisher/{key}"
+
     policy_file = organization.edit_policy_file(
         drafter, "", other_tables + _TARGET.format(name=name), machine=publisher
     )

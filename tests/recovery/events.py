@@ -112,8 +112,7 @@ def lose_passphrase(organization: RecoveryScenario) -> None:
     organization.tell(f"{member.name} loses the passphrase.", "lost passphrase")
     others = [other for other in model.available_root if other is not member]
     root_quorum, command = organization.story.sample(others, ROOT_THRESHOLD), f"team reset {member.name}"
-    invitation = organization.attempt(root_quorum[0], f"{command} --yes --json").json["invitation"]
-    key = organization.join(member, invitation)
+    key = organization.join(member, command, root_quorum[0])
     organization.change_policy(f"{command} --key {member.name}/{key}", root_quorum)
     member.rotations += 1
 
@@ -138,8 +137,7 @@ def add_member(organization: RecoveryScenario) -> None:
     drafter, _ = root_quorum = organization.choose_root_quorum()
     first, member = Member(name, role, laptop=f"{name}-old"), Member(name, role, laptop=name)
     for joining, command in (first, f"team add {name} {role}"), (member, f"team reset {name}"):
-        invitation = organization.attempt(drafter, f"{command} --yes --json").json["invitation"]
-        key = organization.join(joining, invitation)
+        key = organization.join(joining, command, drafter)
         organization.change_policy(f"{command} --key {name}/{key}", root_quorum)
     model.members.append(member)
 
@@ -235,8 +233,7 @@ def block_victim(organization: RecoveryScenario) -> None:
     )
     organization.tell(f"{list_names(blockers)} block the keys of {theft.victim.name}.", "block")
     for blocker in blockers:
-        answer = organization.run(blocker, f"key block {theft.victim.name} --yes --json")
-        theft.invitation = answer.json["invitation"]
+        organization.run(blocker, f"key block {theft.victim.name} --yes")
     model.record_block(theft.victim)
 
 
@@ -254,7 +251,7 @@ def recover_from_theft(organization: RecoveryScenario) -> None:
     replacement = Member(
         victim.name, victim.role, f"{victim.name}{next(organization.numbers)}", victim.is_in_root
     )
-    key = organization.join(replacement, theft.invitation)
+    key = organization.join(replacement, f"team reset {victim.name}", drafter)
     if theft.stored_commits.get(drafter, 0) < theft.earlier_commits:
         organization.story.reach("recovery by a drafter who was offline")
 

@@ -76,8 +76,6 @@ class Theft:
     """The number of commits that each laptop had stored at the time of the theft."""
     rotations: int
     is_backdated: bool
-    invitation: str | None = None
-    """The victim's invitation for a new laptop, which the second block produces and a restore may lose."""
 
     @property
     def has_current_key(self) -> bool:
@@ -200,8 +198,6 @@ class Model:
 
     def record_restore(self) -> None:
         self.has_missed_restore = self.absent is not None
-        if self.theft:
-            self.theft.invitation = None
 
     def has_evidence(self, member: Member, position: int) -> bool:
         """Return whether a member can prove that the commit at this position preceded the current theft."""

@@ -154,10 +154,17 @@ class RecoveryScenario:
         self.issue_trust_file(members[0], "founding-trust.json")
         self.back_up()
 
-    def join(self, member: Member, invitation: str | None = None) -> str:
-        """Set up a new laptop, by default with the operator's invitation, and return the fingerprint."""
-        if invitation is None:
-            invitation = self.run(OPERATOR, f"coordinator invite {member.name} --json").json["invitation"]
+    def join(self, member: Member, command: str, inviter: Member) -> str:
+        """Have a member join with the invitation from a ``team`` command, and return the fingerprint.
+
+        Inviting updates the inviter's replica, so the inviter should also draft the next policy.
+        """
+        invited = self.attempt(inviter, f"{command} --yes --json")
+        invitation = invited.json.get("invitation")
+        Invariant.PROCEDURES_SUCCEED.check(
+            invitation is not None, f"`quorumseal {command}` gave no invitation: {invited.text}"
+        )
+
         # The member confirms at the prompt. Asking a colleague for the code would update their replica.
         joined = self.run(member, f"join {invitation} {_NEW_LAPTOP_OPTIONS} --json", types_yes=True)
         return str(joined.json["reply"]).split("/")[1]

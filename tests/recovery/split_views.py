@@ -142,8 +142,9 @@ class _Attack:
             organization.tell(
                 f"The witnesses become {list_names(chosen)}, with a threshold of {self._threshold}."
             )
-            options = f"--key server/{organization.join(server)}"
             drafter, _ = root_quorum = organization.choose_root_quorum()
+            key = organization.join(server, "team add server witnesses --machine", drafter)
+            options = f"--key server/{key}"
             new = f"members = {[member.name for member in chosen]}\nthreshold = {self._threshold}"
             policy_file = organization.edit_policy_file(
                 drafter, '# members = ["alice"]\nthreshold = 1', new, machine=server

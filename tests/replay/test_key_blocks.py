@@ -9,11 +9,9 @@ from quorumseal.replay.key_blocks import all_blocks, keys_of
 from quorumseal.statements.notes import KeyBlock
 from tests.harness.documents import DAY, MINUTE, signer
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
-from tests.harness.keys import key, key_ids
-from tests.kernel.results import FOREIGN, OK, TICK
+from tests.harness.keys import key_ids
+from tests.kernel.results import FOREIGN, OK
 from tests.rules.submission_helpers import declares
-
-INVITATION = key("invitation")
 
 
 @pytest.mark.parametrize(
@@ -82,27 +80,6 @@ def test_a_block_vote_expires_after_a_week_a_policy_change_or_a_block_of_the_vot
         org.block("alice", "alice")
     org.block("carol", "bob")
     assert not org.state.blocked & key_ids("carol")
-
-
-@pytest.mark.parametrize(
-    ("first", "second", "counts"),
-    [("alice", "bob", True), ("", "bob", False), ("alice", "dan/spare", False), ("dan", "bob", False)],
-)
-def test_only_the_second_colleague_to_block_a_key_can_issue_a_replacement_invitation(
-    first: str, second: str, *, counts: bool
-) -> None:
-    org = InMemoryOrg()
-    org.block("dan", first, invitation=key("another"))
-    org.block("dan", second, invitation=INVITATION)
-    assert org.state.invitations(at=org.now + 7 * DAY - TICK) == [("dan", INVITATION)] * counts
-    assert not org.state.invitations(at=org.now + 7 * DAY)
-
-
-def test_an_invitation_becomes_invalid_when_the_key_that_issued_it_is_blocked() -> None:
-    org = InMemoryOrg()
-    org.block("dan", "alice bob", invitation=INVITATION)
-    org.block("bob", "bob")
-    assert not org.state.invitations(at=org.now)
 
 
 def test_a_key_stays_blocked_for_as_long_as_the_policy_lists_it() -> None:

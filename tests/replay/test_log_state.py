@@ -93,7 +93,7 @@ def busy_org() -> InMemoryOrg:
     org.release("2.0", product="gadget")
     asked = org.approve(org.submit_request(version="3.0"), "alice")
     org.declare(Extension, "bob", request=asked.digest, deadline=org.now + 4 * DAY)
-    org.block("dan", "alice bob", invitation=key("invitation"))
+    org.block("dan", "alice bob")
     return org
 
 

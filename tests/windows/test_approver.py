@@ -251,7 +251,7 @@ sys.exit(10 + is_confirmed("sign") + 2 * is_confirmed("repeat"))
 
 
 def test_a_passphrase_is_not_echoed_and_also_works_on_linux(org: ProcessOrg) -> None:
-    invitation = org.run(OPERATOR, "coordinator invite bobby --json").json["invitation"]
+    invitation = org.invite("add bobby security")
     joining = f"-m quorumseal join {invitation} --new-key {org.code_option()} --yes".split()
     with closing(Terminal(org, *joining, machine="bobby")) as terminal:
         for prompt in ("Enter a passphrase", "Confirm the passphrase"):

@@ -2132,7 +2132,10 @@ type CreateInvitationRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// 16 random bytes. The coordinator derives the invitation's key from them, so that nobody can register
 	// someone else's key, and stores only the public key. See docs/reference/statements.md.
-	Secret        []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// The origin of the approval page, such as https://approve.acme.example. If it is set, the invitation can
+	// enroll only a passkey for that page.
+	ApprovalPage  string `protobuf:"bytes,3,opt,name=approval_page,json=approvalPage,proto3" json:"approval_page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2179,6 +2182,13 @@ func (x *CreateInvitationRequest) GetSecret() []byte {
 		return x.Secret
 	}
 	return nil
+}
+
+func (x *CreateInvitationRequest) GetApprovalPage() string {
+	if x != nil {
+		return x.ApprovalPage
+	}
+	return ""
 }
 
 // The result of CreateInvitation. It is empty, so that no part of an invitation comes from the coordinator.
@@ -3752,10 +3762,11 @@ const file_quorumseal_api_v1_coordinator_proto_rawDesc = "" +
 	"\x19GetPendingChangesResponse\x12\x1c\n" +
 	"\tproposals\x18\x01 \x03(\fR\tproposals\x12=\n" +
 	"\venrollments\x18\x02 \x03(\v2\x1b.quorumseal_api.v1.EnvelopeR\venrollments\x12#\n" +
-	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"E\n" +
+	"\rinvited_names\x18\x03 \x03(\tR\finvitedNames\"j\n" +
 	"\x17CreateInvitationRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x1a\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\x12#\n" +
+	"\rapproval_page\x18\x03 \x01(\tR\fapprovalPage\"\x1a\n" +
 	"\x18CreateInvitationResponse\"\x16\n" +
 	"\x14GetInvitationRequest\"C\n" +
 	"\x15GetInvitationResponse\x12*\n" +

@@ -1168,21 +1168,27 @@ class CreateInvitationRequest(_message.Message):
 
     NAME_FIELD_NUMBER: _builtins.int
     SECRET_FIELD_NUMBER: _builtins.int
+    APPROVAL_PAGE_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """The name of the signer who is invited."""
     secret: _builtins.bytes
     """16 random bytes. The coordinator derives the invitation's key from them, so that nobody can register
     someone else's key, and stores only the public key. See docs/reference/statements.md.
     """
+    approval_page: _builtins.str
+    """The origin of the approval page, such as https://approve.acme.example. If it is set, the invitation can
+    enroll only a passkey for that page.
+    """
     def __init__(
         self,
         *,
         name: _builtins.str = ...,
         secret: _builtins.bytes = ...,
+        approval_page: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["name", b"name", "secret", b"secret"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["approval_page", b"approval_page", "name", b"name", "secret", b"secret"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -18,7 +18,7 @@ def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
 
 def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     """Let a push by alice request a release in an existing organization. Return the address for --as-job."""
-    line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
+    line = team.invite("add pipelines jobs --machine")
     how = "--new-key --no-passphrase --home quorumseal-coordinator/pipelines --json"
     joined = team.join(OPERATOR, line, how)
     policy = team.run("alice", "policy show --toml").out

@@ -163,7 +163,10 @@ def test_a_veto_a_job_and_1000_agents_get_through_a_flood_from_their_own_address
     with issuing() as issuer:
         address = found_with_job(team, issuer)
         # Each invitation is a caller of its own, and 20 of them can have 1,000 connections.
-        texts = (team.run(OPERATOR, f"coordinator invite reader{number} --json").json for number in range(20))
+        texts = (
+            team.run(OPERATOR, f"coordinator invite reader{number} --auditor --json").json
+            for number in range(20)
+        )
         invitations = [read_invitation(text["invitation"]) for text in texts]
         certificate = fetch_certificate(team.address, invitations[0].fingerprint)
         team.computer("runner")
@@ -173,7 +176,7 @@ def test_a_veto_a_job_and_1000_agents_get_through_a_flood_from_their_own_address
 
             def reconnect(invitation: Invitation) -> bool:
                 agent = connect(team.address, certificate, "acme", invitation.key, patience=60)
-                return stack.enter_context(closing(agent)).needs_signing_key()
+                return not stack.enter_context(closing(agent)).needs_signing_key()
 
             answers = pool.map(reconnect, invitations * 50)
             assert run_job(team, "github", line, issuer.mint).exit == 0

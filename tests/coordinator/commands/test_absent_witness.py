@@ -121,7 +121,8 @@ def test_a_confirmation_by_a_stolen_witness_key_does_not_count_for_its_replaceme
     team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
     theft = datetime.now(UTC).isoformat()
     team.run("alice", "key block carol --reason stolen --yes")
-    invitation = team.run("bob", "key block carol --yes --json").json["invitation"]
+    team.run("bob", "key block carol --yes")
+    invitation = team.invite("reset carol")
     joined = team.join("carol-new", invitation, by="bob")
     team.run("alice", f"policy sign --since {theft} --key {joined.reply} --yes")
     team.sign_proposal("bob")

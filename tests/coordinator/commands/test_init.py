@@ -155,7 +155,7 @@ def test_during_initial_setup_only_people_in_the_policy_file_can_be_invited_as_s
 @pytest.mark.slow
 def test_an_invitation_cannot_be_withdrawn_twice() -> None:
     set_up_with_log()
-    run_operator_command("coordinator invite erin")
+    run_operator_command("coordinator invite erin --auditor")
     run_operator_command("coordinator invite erin --withdraw")
     assert (
         run_operator_command("coordinator invite erin --withdraw", exit_code=3).code == "invitation.unknown"

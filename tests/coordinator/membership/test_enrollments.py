@@ -54,7 +54,7 @@ def withdraw_erin(grpc_org: GrpcOrg) -> None:
         assert not withdraw(transaction, "erin")
 
 
-@pytest.mark.parametrize("end", [withdraw_erin, lambda grpc_org: grpc_org.invite("erin")])
+@pytest.mark.parametrize("end", [withdraw_erin, lambda grpc_org: grpc_org.invite("erin", auditor=True)])
 def test_withdrawing_or_replacing_an_invitation_invalidates_it_and_its_enrollment(
     grpc_org: GrpcOrg, end: Callable[[GrpcOrg], object]
 ) -> None:
@@ -128,25 +128,10 @@ def test_an_enrollment_is_invalidated_when_it_is_replaced_or_its_authorizing_key
 
 
 @pytest.mark.slow
-def test_the_second_block_vote_activates_an_invitation_and_a_third_does_not_replace_it(
-    grpc_org: GrpcOrg,
-) -> None:
-    transport = grpc_org.link("rita")
-    for name in "alice", "bob", "dan":
-        grpc_org.block("carol", name, invitation=key(f"{name}/invitation"))
-    assert (
-        error_of(transport.enroll, enrollment_of("carol/2", secret("alice/invitation"))).code
-        == "enrollment.unauthorized"
-    )
-    assert error_of(transport.enroll, enrollment_of("carol", secret("bob/invitation"))).code == "key.blocked"
-    assert transport.get_pending().invited == ("carol",)
-    grpc_org.link(secret("bob/invitation")).enroll(enrollment_of("carol/2", secret("bob/invitation")))
-    transport.enroll(enrollment_of("carol/false", secret("dan/invitation")))
-    assert {listed for _, listed in enrolled(grpc_org)} == {key("carol/2"), key("carol/false")}
-
-    grpc_org.block("dan", "alice bob")
-    assert enrolled(grpc_org) == [("carol", key("carol/2"))]
-    assert (may_call(grpc_org, "carol/2"), may_call(grpc_org, "carol/false")) == (True, False)
+def test_an_invitation_cannot_enroll_a_blocked_key(grpc_org: GrpcOrg) -> None:
+    grpc_org.block("carol", "alice bob")
+    enrollment = enrollment_of("carol", grpc_org.invite("carol").key)
+    assert error_of(grpc_org.link("rita").enroll, enrollment).code == "key.blocked"
 
 
 @pytest.mark.slow
@@ -189,23 +174,30 @@ def test_withdrawing_an_invitation_also_refuses_the_invitees_waiting_rpc(grpc_or
         assert error_of(page.result).code == "caller.unknown"
 
 
-@pytest.mark.parametrize("is_replaced", [False, True])
-@pytest.mark.slow
-def test_an_enrollment_is_dropped_when_its_sponsors_key_is_blocked_or_replaced(
-    grpc_org: GrpcOrg, is_replaced: bool
+@pytest.mark.parametrize("is_auditor", [False, True])
+def test_only_an_auditor_keeps_unlisted_access_after_the_invitation_expires(
+    grpc_org: GrpcOrg, monkeypatch: pytest.MonkeyPatch, *, is_auditor: bool
 ) -> None:
-    grpc_org.block("carol", "alice dan", invitation=key("thief/invitation"))
-    grpc_org.link("rita").enroll(enrollment_of("carol/false", secret("thief/invitation")))
-    assert may_call(grpc_org, "carol/false")
-    if is_replaced:
-        signers = tuple(
-            signer("dan/2", "security") if listed_signer.name == "dan" else listed_signer
-            for listed_signer in POLICY.signers
-        )
-        grpc_org.link("rita").put_proposal(grpc_org.propose(signers=signers))
-    else:
-        grpc_org.block("dan", "alice bob", keys=frozenset({key("dan").id, key("dan/witness").id}))
-    assert (enrolled(grpc_org), may_call(grpc_org, "carol/false")) == ([], False)
+    invitation = grpc_org.invite("erin", auditor=is_auditor)
+    signing_key = None if is_auditor else "erin"
+    grpc_org.link("dan").enroll(enrollment_of("erin", invitation.key, key=signing_key))
+    assert may_call(grpc_org, "erin")
+
+    expiry = now() + INVITATION_LIFETIME
+    with monkeypatch.context() as patch:
+        patch.setattr(grpc_org.writer.clock, "now", lambda: expiry)
+        assert may_call(grpc_org, "erin") is is_auditor
+
+    with grpc_org.storage.writing() as transaction:
+        enrollments.retire_credentials(transaction, grpc_org.api._membership.directory, at=expiry)
+    assert bool(enrolled(grpc_org)) is is_auditor
+
+
+def test_an_invitation_for_a_phone_needs_a_valid_origin(grpc_org: GrpcOrg) -> None:
+    transport = grpc_org.link("alice")
+    error = error_of(transport.create_invitation, "pia", bytes(16), "http://approve.acme.example")
+    assert error.code == "message.malformed"
+    assert transport.get_pending().invited == ()
 
 
 def invitation_of(label: str) -> Invitation:
@@ -282,12 +274,18 @@ def test_a_thiefs_invitations_and_their_enrollments_end_when_the_stolen_key_is_b
 
 def test_an_invitation_ends_when_its_creators_agent_key_leaves_the_policy(grpc_org: GrpcOrg) -> None:
     invite_as(grpc_org, "carol", "erin/invitation")
+    grpc_org.link("dan").enroll(enrollment_of("frank", grpc_org.invite("frank", by="carol").key))
+    assert may_call(grpc_org, "frank")
+
     agents = tuple(agent for agent in SETTINGS.agents if agent.name != "carol")
     log = replace(
         POLICY.log, witnesses=tuple(w for w in POLICY.log.witnesses if w.key != key("carol/witness"))
     )
     notes = replace(SETTINGS, agents=agents).to_json()
     grpc_org.link("alice").put_proposal(grpc_org.propose(notes=notes, log=log))
+    assert enrolled(grpc_org) == []
+    assert not may_call(grpc_org, "frank")
+
     voucher = invitation_of("erin/invitation").key
     assert (
         error_of(grpc_org.link(voucher).enroll, enrollment_of("erin", voucher)).code == "invitation.expired"

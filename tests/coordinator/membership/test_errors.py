@@ -8,20 +8,20 @@ from coordinator.writer.batch import LogKeys
 from tests.harness.documents import MINUTE
 from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
-from tests.harness.keys import key, secret
+from tests.harness.keys import secret
 
 
 def test_nobody_is_invited_under_a_malformed_name(grpc_org: GrpcOrg) -> None:
-    assert error_of(grpc_org.invite, "Erin\x1b[2J").code == "format.malformed"
+    assert error_of(grpc_org.invite, "Erin\x1b[2J", auditor=True).code == "format.malformed"
     assert grpc_org.link("rita").get_pending().invited == ()
 
 
 def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(grpc_org: GrpcOrg) -> None:
-    grpc_org.block("carol", "alice dan", invitation=key("thief/invitation"))
+    invitation = grpc_org.invite("carol", by="bob")
     transport = grpc_org.link("rita")
     assert transport.get_pending().invited == ("carol",)
-    grpc_org.block("dan", "alice bob")
-    enrollment = enrollment_of("carol/false", secret("thief/invitation"))
+    grpc_org.block("bob", "alice dan")
+    enrollment = enrollment_of("carol/false", invitation.key)
     assert error_of(transport.enroll, enrollment).code_and_cause == "invitation.expired withdrawn"
     assert transport.get_pending().enrollments == ()
 

@@ -123,10 +123,10 @@ class HelmRelease:
         standby, active = sorted(pods, key=lambda pod: pod["status"]["containerStatuses"][0]["ready"])
         return active, standby
 
-    def invite(self, name: str, options: str = "") -> str:
-        """Invite a member, and return the arguments with which that member joins."""
+    def invite_auditor(self, name: str) -> str:
+        """Invite an auditor, and return the arguments with which the auditor joins."""
         invited = json.loads(
-            self.run(f"quorumseal coordinator invite {name} {options} --data-dir ~/acme --json")
+            self.run(f"quorumseal coordinator invite {name} --auditor --data-dir ~/acme --json")
         )
         return f"join {invited['invitation']} {self.confirmation()}"
 

@@ -33,8 +33,9 @@ from coordinator.artifacts.service import ArtifactService, ArtifactSettings
 from coordinator.dashboard.app import make_app
 from coordinator.dashboard.settings import DashboardSettings
 from coordinator.log.log_import import import_log
+from coordinator.membership.members import MemberDirectory
 from coordinator.membership.membership import Membership, run_maintenance
-from coordinator.membership.store import EnrollmentCredential, put
+from coordinator.membership.store import EnrollmentCredential, load_membership, put
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.publishing.bundle_writer import BundleWriter
@@ -100,9 +101,14 @@ class _FuzzedCoordinator:
         import_log(self._storage, _ORG.export(), at=_NOW)
         with self._storage.writing() as transaction:
             remember_location(transaction.connection)
+            members = MemberDirectory(load_membership(transaction), _ORG.state)
             for name, page in ("erin", None), ("dan", _PAGE):
                 invited = EnrollmentCredential(
-                    name=name, key=key(f"{name}/invitation"), expires=_NOW + DAY, page=page
+                    name=name,
+                    key=key(f"{name}/invitation"),
+                    expires=_NOW + DAY,
+                    page=page,
+                    previous_keys=members.listed.get(name),
                 )
                 put(transaction, invited.key.id, invited)
         self._database, self._first = sqlite3.connect(file), sqlite3.connect(":memory:")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.process_org import OPERATOR, open_process_org
+from tests.harness.process_org import open_process_org
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +18,7 @@ def test_a_late_joiner_approves_a_new_release_and_revokes_an_old_release(tmp_pat
             team.run("alice", "policy edit --new-log --yes")
             team.sign_proposal("bob")
 
-        invitation = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+        invitation = team.invite("add dave security")
         team.join("dave", invitation)
         reply = team.run("dave", "join --yes --json").json["reply"]
         team.run("alice", f"team add dave security --key {reply} --yes")

@@ -91,7 +91,7 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
 
     compared = ""
     for name in "bob", "carol":
-        invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
+        invitation = team.run(OPERATOR, f"coordinator invite {name} --locked-out --json").json["invitation"]
         joined = team.join(f"{name}-new", invitation, "--new-key --no-passphrase --json").json
         compared += f" --key {joined['reply']}"
     revocation = f"--unblock alice --revoke-key bob --revoke-key carol --since {since}{compared}"

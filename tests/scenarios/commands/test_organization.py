@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.harness.fake_clock import skip_time
-from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
+from tests.harness.process_org import CommandResult, ProcessOrg
 
 pytestmark = pytest.mark.slow
 
@@ -24,7 +24,7 @@ def give_status(team: ProcessOrg, answer: CommandResult) -> None:
 
 def test_consumers_keep_their_trust_file_when_signers_join_and_leave(team: ProcessOrg) -> None:
     team.create_organization().release("1.0")
-    line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+    line = team.invite("add dave release")
     joined = team.run("dave", f"join {line} {PLAIN} {team.code_option()} --json").json
     assert (
         team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code_and_cause
@@ -95,7 +95,8 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
         team.publish(f"widget@{version}")
 
     team.run("alice", "key block carol --reason 'Left on a train' --yes")
-    [line] = re.findall(r"carol@acme@\S+", team.run("bob", "key block carol --yes").out)
+    team.run("bob", "key block carol --yes")
+    line = team.invite("reset carol")
     asked = team.run("alice", "revoke widget@1.2 --reason 'In doubt' --yes")
     assert "! widget 1.2 is still valid" in asked.text
     assert asked.text.endswith("Call bob and ask them to run: quorumseal revoke widget@1.2 --reason TEXT")
@@ -108,7 +109,7 @@ def test_a_team_recovers_from_a_stolen_laptop_and_the_audit_lists_the_affected_r
     assert team.verify("1.2").code == "release.revoked"
     joined = team.join("carol-new", line)
     assert "The verification code matches" in joined.text
-    assert joined.text.endswith(sign)
+    assert team.run("carol-new", "join").text.endswith(sign)
     team.run("alice", f"policy sign --since {theft} --key {joined.reply} --yes")
     signed = team.sign_proposal("bob")
     assert signed.text.endswith("quorumseal request --reapprove")

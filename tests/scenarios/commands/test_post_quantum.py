@@ -133,7 +133,7 @@ def test_a_signer_with_an_ssh_key_loses_the_second_key_and_enrolls_again(team: P
     second.unlink()
     assert_bob_cannot_sign()
 
-    invitation = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
+    invitation = team.invite("reset bob")
     code = team.run("alice", "policy show --json").json["code"]
     again = team.run("bob", f"join {invitation} --key id --code '{code}' --home new --yes --json").json
     second.hardlink_to(team.computer("bob") / "new" / second.name)

@@ -13,10 +13,6 @@ from tests.harness.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
-def invite(team: ProcessOrg, by: str, command: str) -> str:
-    return str(team.run(by, f"team {command} --yes --json", exit_code=5).json["invitation"])
-
-
 def join(team: ProcessOrg, machine: str, invitation: str) -> str:
     """Join with an administrator's invitation, and return the reply."""
     return team.confirm(machine, f"join {invitation} {NEW_KEY}").reply
@@ -43,7 +39,7 @@ def test_a_team_of_two_gains_a_spare_administrator_while_the_command_waits(team:
     assert "could never be approved" in refused.text
     assert "@acme@" not in refused.text
 
-    lost = invite(team, "alice", "add carol security")
+    lost = team.invite("add carol security")
     again = team.run("alice", "team add carol security", exit_code=5)
     assert "quorumseal team add carol security --new-invitation" in again.text
     waiting = RunningExample(team, "alice", Example("quorumseal team add carol security --new-invitation"))
@@ -93,7 +89,7 @@ def test_a_wrong_passphrase_leads_to_a_reset_whose_reply_goes_to_the_other_admin
     passphrase = team.create_organization().computer("bob") / "passphrase"
     passphrase.touch(0o600)
     passphrase.write_text("correct horse\n")
-    joined = team.confirm("bob", f"join {invite(team, 'alice', 'reset bob')} --passphrase-file {passphrase}")
+    joined = team.confirm("bob", f"join {team.invite('reset bob')} --passphrase-file {passphrase}")
     assert "any 2 of alice, bob, and carol. Send each of the others this line" in joined.text
     team.run("alice", f"team reset bob --key {joined.reply} --yes")
     team.sign_proposal("carol")
@@ -107,7 +103,7 @@ def test_a_wrong_passphrase_leads_to_a_reset_whose_reply_goes_to_the_other_admin
 def test_a_reset_administrator_is_not_asked_for_the_lost_key(team: ProcessOrg) -> None:
     team.create_organization()
     assert "your own keys" in team.run("bob", "team reset bob --yes", exit_code=3).text
-    reply = join(team, "bob-new", invite(team, "alice", "reset bob"))
+    reply = join(team, "bob-new", team.invite("reset bob"))
     assert "It is waiting for carol." in team.run("alice", f"team reset bob --key {reply} --yes").text
     [proposal] = proposals_of(team)
     sign = f"policy sign {proposal['proposal']} --yes"
@@ -125,7 +121,7 @@ def test_a_thief_with_one_laptop_gets_no_change_signed_by_another_administrators
         {"alice": "engineering", "bob": "security", "carol": "security", "dan": "release"}
     )
     # The thief has Carol's laptop, enrolls keys as Bob, rotates her key, and makes two proposals.
-    reply = join(team, "thief", invite(team, "carol", "reset bob"))
+    reply = join(team, "thief", team.invite("reset bob", by="carol"))
     team.run("carol", "key rotate --no-passphrase --yes")
     unconfirmed = "enrollment.unconfirmed fingerprint"
     assert team.run("alice", "policy sign --yes", exit_code=3).code_and_cause == unconfirmed
@@ -170,7 +166,7 @@ def test_a_team_of_three_must_type_no_spare_to_start_without_one_person(team: Pr
     for running in joining:
         running.finish()
 
-    reply = join(team, "dave", invite(team, "bob", "add dave"))
+    reply = join(team, "dave", team.invite("add dave", by="bob"))
     team.run("bob", f"team add dave --key {reply} --yes")
     team.sign_proposal("alice")
     team.release("1.0", approvers="bob dave")
@@ -204,7 +200,8 @@ def test_the_ci_job_keeps_an_account_or_everyone_is_warned(team: ProcessOrg) -> 
 
 def test_a_blocked_key_that_does_not_count_is_not_reported_as_having_signed(team: ProcessOrg) -> None:
     team.create_organization().run("alice", "key block carol --yes")
-    reply = join(team, "carol-new", team.run("bob", "key block carol --yes --json").json["invitation"])
+    team.run("bob", "key block carol --yes")
+    reply = join(team, "carol-new", team.invite("reset carol"))
     name = team.run("alice", f"team reset carol --key {reply} --yes --json").json["proposal"]
     refused = team.run("carol", f"policy sign {name} --key {reply} --yes", exit_code=3)
     assert "Nothing was signed, because your key is blocked" in refused.text

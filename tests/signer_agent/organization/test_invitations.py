@@ -16,10 +16,6 @@ from tests.harness.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
-def invite(team: ProcessOrg, command: str) -> str:
-    return str(team.run("alice", f"team {command} --yes --json", exit_code=5).json["invitation"])
-
-
 def files_of(team: ProcessOrg, name: str) -> dict[str, bytes]:
     """Return the files in an agent home directory, except the replica, which any command may rewrite."""
     files = (file for file in (team.computer(name) / ".quorumseal").iterdir() if file.is_file())
@@ -56,7 +52,7 @@ def test_invitations_from_elsewhere_are_explained_and_change_nothing(
 
 
 def test_a_new_signer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "add dave security")
+    line = team.create_organization().invite("add dave security")
     assert team.run("dave", f"join {line} {NEW_KEY} --yes", exit_code=3).code == "join.code"
     false = f"{line[:-5]}{(int(line[-5:]) + 1) % 65536:05}"
     assert team.run("dave", f"join {false}", exit_code=3).code == "join.code"
@@ -67,7 +63,7 @@ def test_a_new_signer_is_asked_who_sent_the_invitation_and_yes_ignores_its_code(
 
 
 def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "add dave security")
+    line = team.create_organization().invite("add dave security")
     team.run("alice", "policy edit --renew --yes")
     team.sign_proposal("bob")
     shown = team.run("dave", f"join {line} {NEW_KEY}", exit_code=2).text
@@ -75,7 +71,7 @@ def test_an_invitation_from_before_a_policy_change_needs_a_call(team: ProcessOrg
 
 
 def test_a_refused_reset_changes_nothing(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "reset bob")
+    line = team.create_organization().invite("reset bob")
     team.run("bob", "list")
     before, taken = files_of(team, "bob"), team.computer("alice") / ".quorumseal/signing.key"
     assert team.run("bob", f"join {line} --key {taken} --yes", exit_code=3).code == "key.taken"
@@ -87,7 +83,7 @@ def test_a_refused_reset_changes_nothing(team: ProcessOrg) -> None:
 
 
 def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "reset bob")
+    line = team.create_organization().invite("reset bob")
     old = team.run("bob", "join --json").json
     new = team.run("bob", f"join {line} {NEW_KEY} --yes --json").json
     assert new["agent_key"] == old["agent_key"]
@@ -103,7 +99,7 @@ def test_a_reset_keeps_the_old_key_until_the_policy_lists_the_new_one(team: Proc
 
 
 def test_an_administrator_whose_key_is_unusable_gets_a_new_one_at_the_prompts(team: ProcessOrg) -> None:
-    line = invite(team.create_organization(), "reset bob")
+    line = team.create_organization().invite("reset bob")
     (team.computer("bob") / ".quorumseal/signing.key").unlink()
     assert "quorumseal join -" in team.run("carol", "join").text
     screen = f"Enter your invitation: {line}\n[...]does not list your new key yet"
@@ -151,3 +147,62 @@ def test_the_setup_cannot_continue_with_one_person(team: ProcessOrg) -> None:
     team.serve()
     joined = team.run("bob", f"join {lines['invitations']['bob']} {NEW_KEY} --yes --no-wait --json")
     assert joined.json["awaited"] == ["alice"]
+
+
+def test_one_stolen_key_gets_no_invitation_by_repeating_a_block(team: ProcessOrg) -> None:
+    team.create_organization(
+        {"alice": "engineering", "bob": "security", "carol": "release", "dan": "release"}
+    )
+    for blocker in "alice", "bob":
+        team.run(blocker, "key block carol --yes")
+
+    blocked = team.run("dan", "key block carol --yes")  # A thief has Dan's key.
+    assert "carol@acme@" not in blocked.text
+
+
+@pytest.mark.parametrize("option", ["", "--auditor", "--locked-out"])
+def test_a_removed_member_cannot_join_with_an_unused_invitation(team: ProcessOrg, option: str) -> None:
+    joined = team.create_organization().join("dan", team.invite("add dan release"))
+    team.run("alice", f"team add dan release --key {joined.reply} --yes")
+    team.sign_proposal("bob")
+
+    line = team.run(OPERATOR, f"coordinator invite carol {option} --json").json["invitation"]
+    team.run("alice", "team remove carol --successor dan --yes")
+    team.sign_proposal("bob")
+
+    joined = team.run("carol-new", f"join {line} --no-passphrase {team.code_option()} --yes", exit_code=3)
+    assert joined.code == ("invitation.expired" if option else "invitation.unknown")
+
+
+@pytest.mark.parametrize("option", ["", "--locked-out"])
+def test_the_operator_cannot_invite_a_new_signer_after_the_setup(team: ProcessOrg, option: str) -> None:
+    refused = team.create_organization().run(OPERATOR, f"coordinator invite dave {option}", exit_code=3)
+    assert refused.code == "invitation.not_allowed"
+    assert refused.text.endswith("quorumseal team add dave ROLE")
+
+
+def test_two_administrators_who_lost_both_laptops_recover_with_their_signing_keys(team: ProcessOrg) -> None:
+    team.create_organization({"alice": "engineering", "bob": "security"})
+    revocations = ""
+    replies = ""
+    for name in "alice", "bob":
+        old_agent_key = team.run(name, "join --json").json["agent_key"]
+        revocations += f" --revoke-key {old_agent_key}"
+        saved_key = team.computer(name) / ".quorumseal/signing.key"
+        line = team.run(OPERATOR, f"coordinator invite {name} --locked-out --json").json["invitation"]
+        joined = team.join(f"{name}-new", line, f"--key {saved_key}")
+        replies += f" --key {joined.reply}"
+
+    proposal = team.run("alice-new", f"policy edit {revocations} {replies} --yes --json").json["proposal"]
+    team.run("bob-new", f"policy sign {proposal} {replies} --yes")
+    assert team.run("alice-new", "join --json").json["listed"]
+
+
+def test_the_command_that_continues_a_reset_keeps_the_page_and_the_time_of_the_theft(
+    team: ProcessOrg,
+) -> None:
+    team.create_organization({"alice": "engineering", "bob": "security"})
+    command = "team reset bob --phone https://approve.acme.example --since 2020-01-01T00:00:00+00:00"
+    invited = team.run("alice", f"{command} --yes", exit_code=5)
+    assert "https://approve.acme.example/#join/acme/bob/" in invited.text
+    assert invited.text.endswith(command)

@@ -83,7 +83,7 @@ def test_an_unattended_join_does_not_trust_an_invented_organization_behind_a_tun
     team: ProcessOrg, policy: str
 ) -> None:
     team.create_organization(policy=policy)  # The attacker has every key, and serves it on loopback.
-    invitation = team.run(OPERATOR, "coordinator invite victim --json").json["invitation"]
+    invitation = team.invite("add victim security")
     joined = team.run("victim", f"join {invitation} {PLAIN} --no-wait --json", exit_code=None)
     assert not (team.computer("victim") / ".quorumseal/agent-trust.json").exists()
     assert (joined.exit, joined.json["code"]) == (3, "join.code")
@@ -102,15 +102,17 @@ def test_an_unattended_initial_signer_signs_nothing_without_a_code(team: Process
 
 
 def test_no_screen_prints_an_invitation_as_part_of_a_command(team: ProcessOrg) -> None:
-    team.create_organization().run("alice", "key block carol --yes")
+    team.create_organization()
     export = team.carry_log("alice", "next")
     for computer, line in (
         ("other", "coordinator init acme --product widget --signer alice=a --signer bob=b"),
-        (OPERATOR, "coordinator invite dave"),
-        ("bob", "key block carol --yes"),
+        (OPERATOR, "coordinator invite dave --auditor"),
+        (OPERATOR, "coordinator invite carol"),
+        ("bob", "team reset carol --yes"),
         ("next", f"coordinator restore {export} --new-log --no-status --address 127.0.0.1:1"),
     ):
-        printed = [text.split() for text in team.run(computer, line).out.splitlines() if "@acme@" in text]
+        shown = team.run(computer, line, exit_code=5 if line.startswith("team") else 0)
+        printed = [text.split() for text in shown.out.splitlines() if "@acme@" in text]
         assert {len(words) for words in printed} == {1}, printed
 
 
@@ -135,8 +137,11 @@ def test_new_members_join_with_the_verification_code_and_are_listed_after_a_poli
 ) -> None:
     team.create_organization()
     code = team.run("alice", "policy show --json").json["code"]
-    for name, option in (("ida", "--auditor"), ("ci", "")):
-        line = team.run(OPERATOR, f"coordinator invite {name} {option} --json").json["invitation"]
+    invitations = {
+        "ida": team.run(OPERATOR, "coordinator invite ida --auditor --json").json["invitation"],
+        "ci": team.invite("add ci builders --machine"),
+    }
+    for name, line in invitations.items():
         joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
         assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
     keys = team.run("ci", "join --json").json
@@ -173,7 +178,7 @@ def test_an_existing_member_joins_a_new_log_and_keeps_the_pinned_root(team: Proc
 
 
 def test_a_new_signer_who_has_not_synced_since_being_added_can_join_a_new_log(team: ProcessOrg) -> None:
-    invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+    invitation = team.create_organization().invite("add dave engineering")
     reply = team.join("dave", invitation, "--new-key --no-passphrase --json").json["reply"]
     proposed = team.run("alice", f"team add dave engineering --key {reply} --yes --json")
     team.run("bob", f"policy sign {proposed.json['proposal']} --key {reply} --yes")

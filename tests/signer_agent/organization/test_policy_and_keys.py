@@ -48,10 +48,11 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     theft = datetime.now(UTC).isoformat()
     team.release("1.1")
     first = team.run("alice", "key block carol --reason stolen --yes --json").json
-    assert (first["blocked"], first["invitation"]) == (False, None)
+    assert first["blocked"] is False
     assert "needs a second person" in team.run("alice", "key block carol").text
     thiefs = team.run("carol", "key rotate --no-passphrase --yes --json").json["key"]
-    line = team.run("bob", "key block carol --yes --json").json["invitation"]
+    team.run("bob", "key block carol --yes")
+    line = team.invite("reset carol")
     new = team.join("carol-new", line, "--no-passphrase --json").json["reply"]
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
@@ -82,7 +83,7 @@ def test_an_owner_blocks_their_keys_alone_and_a_later_block_says_that_no_keys_re
 ) -> None:
     team.create_organization()
     assert team.run("alice", "key block carl --yes", exit_code=3).code_and_cause == "key.unlisted argument"
-    assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
+    assert "team reset carol" in team.run("carol", "key block carol --yes").text
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")
     assert "no longer lists any keys for carol" in team.run("alice", "key block carol --yes").text
@@ -99,7 +100,7 @@ def test_with_two_administrators_keys_can_be_rotated_and_a_spare_key_replaces_a_
         assert team.sign_proposal("bob", "--json").json["adopted"]
     team.release("1.0", approvers="bob")
     _, laptop, spare = made
-    line = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
+    line = team.invite("reset bob")
     reply = team.join("bob-new", line, f"--key {spare['source']} --json").json["reply"]
     team.run("alice", f"policy edit --revoke-key {laptop['key']} --key {reply} --yes")
     assert team.sign_proposal("bob-new", "--json").json["adopted"]

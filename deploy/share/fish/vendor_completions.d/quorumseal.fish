@@ -54,7 +54,7 @@ function _shtab_quorumseal_using
 end
 
 set -g _shtab_quorumseal_commands verify trust 'trust update' request extend cancel revoke break-glass hold report list review approve reject show wait fetch publish submit join agent 'agent run' 'agent token' team 'team add' 'team remove' 'team roles' 'team reset' policy 'policy show' 'policy edit' 'policy sign' key 'key rotate' 'key offline' 'key block' try doctor coordinator 'coordinator init' 'coordinator invite' 'coordinator run' 'coordinator backup' 'coordinator restore' 'coordinator rotate-key' release-key 'release-key create' 'release-key sign' 'release-key share' 'release-key accept' compare approval-page monitor audit 'audit query' 'audit check' 'audit export'
-set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
+set -g _shtab_quorumseal_opts_with_value --accept-warnings --account --address --against --as-job --at --backup --bundle --check --code --dashboard --data-dir --database --deadline --directory --discard --evidence --evidence-to --for --from --home --image --job --keep --key --label --limit --listen --log --manifest --metrics --out --passphrase-file --phone --policy --product --publish-to --publisher --reason --request --restore --retire-before --revoke-key --role --script --share --shipped --signer --since --status --successor --ticket --timeout --to --trust --unblock --until --url --version --waive --without
 
 complete -c quorumseal -e
 complete -c quorumseal -f
@@ -298,6 +298,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using team add' -s h -l help -d 'sh
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l machine -d 'add a machine signer, such as a publisher'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l account -x -d 'their numeric account ID at the CI provider, which lets them start the CI job'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l new-invitation -d 'replace an invitation that was lost'
+complete -c quorumseal -n '_shtab_quorumseal_using team add' -l phone -x -d 'invite them to create a passkey on the approval page at this URL'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l since -x -d 'when the revoked keys were stolen (default: a week before they were blocked)'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l key -x -d 'the line that the owner of a new key sent you, or NAME/FINGERPRINT'
 complete -c quorumseal -n '_shtab_quorumseal_using team add' -l yes -d 'skip confirmation prompts (does not accept warnings)'
@@ -331,6 +332,7 @@ complete -c quorumseal -n '_shtab_quorumseal_using team roles' -l json -d 'print
 complete -c quorumseal -n '_shtab_quorumseal_using team; and test $_shtab_quorumseal_npos -eq 0' -a reset -d 'Give a signer new keys after a forgotten passphrase'
 complete -c quorumseal -n '_shtab_quorumseal_using team reset' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using team reset' -l new-invitation -d 'replace an invitation that was lost'
+complete -c quorumseal -n '_shtab_quorumseal_using team reset' -l phone -x -d 'invite them to create a passkey on the approval page at this URL'
 complete -c quorumseal -n '_shtab_quorumseal_using team reset' -l since -x -d 'when the revoked keys were stolen (default: a week before they were blocked)'
 complete -c quorumseal -n '_shtab_quorumseal_using team reset' -l key -x -d 'the line that the owner of a new key sent you, or NAME/FINGERPRINT'
 complete -c quorumseal -n '_shtab_quorumseal_using team reset' -l yes -d 'skip confirmation prompts (does not accept warnings)'
@@ -438,10 +440,10 @@ complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l publish-
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l passphrase-file -xka "(__fish_complete_path (commandline -ct))" -d 'encrypt the log key with the passphrase in this file'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l data-dir -xka "(__fish_complete_path (commandline -ct))" -d 'the data directory (default: $QUORUMSEAL_DATA_DIR, or ./quorumseal-coordinator)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator init' -l json -d 'print the result as JSON'
-complete -c quorumseal -n '_shtab_quorumseal_using coordinator; and test $_shtab_quorumseal_npos -eq 0' -a invite -d 'Invite a new signer or an auditor'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator; and test $_shtab_quorumseal_npos -eq 0' -a invite -d 'Invite an auditor or an initial signer'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -s h -l help -d 'show this help message and exit'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l auditor -d 'invite a read-only member with no signing key'
-complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l phone -d 'invite a signer who approves with a passkey'
+complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l locked-out -d 'invite an administrator whom no colleague can invite'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l withdraw -d 'cancel the invitation and any pending keys'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l data-dir -xka "(__fish_complete_path (commandline -ct))" -d 'the data directory (default: $QUORUMSEAL_DATA_DIR, or ./quorumseal-coordinator)'
 complete -c quorumseal -n '_shtab_quorumseal_using coordinator invite' -l json -d 'print the result as JSON'

@@ -18,7 +18,7 @@ def found(team: ProcessOrg, pages: str, phone: Phone, port: int) -> None:
         settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=phone.origin, port=port))
     team.serve()
     eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Services start after the API does.
-    link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
+    link = team.invite(f"add pia security --phone {phone.origin}")
     assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
     phone.tap("Create my passkey", "Now call")
     key = phone.tab.evaluate("document.querySelector('.code').innerText")

@@ -15,12 +15,10 @@ from typing import Any
 import pytest
 
 from coordinator.dashboard.phone_routes import MAX_BODY_BYTES, take_decision, take_enrollment
-from coordinator.membership.operator_changes import invite
 from coordinator.services.passkey_links import link_token
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.rpc.invitations import Invitation
 from tests.coordinator.dashboard.phone.harness import PhoneRelay
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import approval, revoked_keys, signer
@@ -36,11 +34,7 @@ def call(acme: PhoneRelay, path: str, sent: Envelope | bytes | None = None, orig
 
 
 def invitation_key(acme: PhoneRelay, name: str, page: str | None) -> PrivateKey:
-    with acme.org.storage.writing() as transaction:
-        invitation = Invitation(name=name, organization="acme", address=acme.org.address)
-        invite(transaction, invitation, page=page, at=now())
-    acme.org.api._membership.refresh()
-    return invitation.key
+    return acme.org.invite(name, page=page).key
 
 
 def read(acme: PhoneRelay, digest: str, name: str, token: str, origin: str = PAGE) -> Any:

@@ -30,7 +30,7 @@ def test_a_phone_approval_from_a_link_produces_a_bundle_that_verifies(
         settings.write(COORDINATOR_SETTINGS.format(pages=pages, page=page, port=receiver.port))
     team.serve()
     eventually(lambda: is_listening(int(pages.rpartition(":")[2])))  # Services start after the API does.
-    link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
+    link = team.invite(f"add pia security --phone {page}")
     phone.hosted = team.run("alice", f"approval-page http://{pages}").out.encode()
     assert phone.open(link) == "Welcome, pia"
     phone.tap("Create my passkey", "Now call")
