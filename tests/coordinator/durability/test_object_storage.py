@@ -330,9 +330,9 @@ def test_doctor_checks_the_bucket_for_artifacts(s3: ObjectStorage, location: str
     assert f"s3://{location}" in text
 
 
-def test_a_missing_library_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_library_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "obstore.store", None)
-    with pytest.raises(UserFacingError, match="the extra s3"):
+    with pytest.raises(UserFacingError, match="Object storage needs a library"):
         Bucket(BucketSettings(location="public"))
 
 
