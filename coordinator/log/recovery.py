@@ -158,12 +158,13 @@ def rebuild_database(
 
             check_stopped()
             intact = _find_intact_database(sources)
-            if intact is not None:
-                copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND})
             for source in sources:
                 if source.storage is not None and source.storage is not intact:
                     copy_key_values(source.storage.engines, target.engines, only=EVIDENCE_KINDS)
                     restore_signatures(source.storage, target)
+            # The database comes last, so that an edited backup cannot overwrite its evidence of a rollback.
+            if intact is not None:
+                copy_key_values(intact.engines, target.engines, omitted={DISCARDED_KIND})
         former = replace_database(database, Path(str(target.engines.file)))
 
     return RestoreResult(

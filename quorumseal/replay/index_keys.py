@@ -47,8 +47,8 @@ def requests(product: str, version: str) -> str:
 
 
 def vetoes(action: str, product: str, version: str) -> str:
-    """Return the key for the vetoes of the requests for one action on one version of a product."""
-    return f"vetoes {action} {product} {version}"
+    """Return the key for the vetoes of one action on a version. Like ``released``, it ignores letter case."""
+    return f"vetoes {action} {product} {version.lower()}"
 
 
 def vetoes_by(key_id: str) -> str:

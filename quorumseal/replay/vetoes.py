@@ -130,7 +130,7 @@ def rejecters_of(ceremony: Ceremony) -> set[str]:
 
 def veto_applies(vetoed: Request | Veto | LoggedVeto, other: Request) -> bool:
     """Return whether a veto of this action and version ends a request that does not list the veto."""
-    is_same_version = (vetoed.product, vetoed.version) == (other.product, other.version)
+    is_same_version = vetoed.product == other.product and vetoed.version.lower() == other.version.lower()
     return is_same_version and vetoed.action in _stopped_by(other.action)
 
 

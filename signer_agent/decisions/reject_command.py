@@ -10,7 +10,9 @@ nothing                   a rejection of each open regular or emergency request.
 ========================  ==================================================================================
 
 A veto does not depend on which requests are open, because the coordinator decides that. It is signed even if
-the coordinator is unreachable or the version is unknown, and is refused only if it ``is_too_late``.
+the coordinator is unreachable or the version is unknown. It is refused only if it ``is_too_late``, which
+means that no request that it opposes is open, and the version has a regular release (or, for a veto of
+emergencies, any release). An open hold or revocation changes nothing, and only ``--request`` opposes one.
 """
 
 from argparse import ArgumentParser

@@ -19,7 +19,6 @@ from quorumseal.kernel.tally import count
 from quorumseal.record.severity import Severity
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
-from quorumseal.replay.escalation import stops_emergency
 from quorumseal.replay.log_store import StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import Shortfall, cosigners_of, witness_owner
@@ -236,7 +235,7 @@ def find_overtaken_veto(agent: Agent, stops: Iterable[StoredEntry]) -> str:
 
 
 def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[CeremonyState]:
-    """Yield the releases that a veto or a cancellation would have stopped, had it come earlier."""
+    """Yield the releases that were approved before an objection to their version was logged."""
     for stop in stops:
         for release in _opposed_releases(agent, stop):
             if release.chain[-1].position < stop.position:
@@ -244,7 +243,10 @@ def _releases_before(agent: Agent, stops: Iterable[StoredEntry]) -> Iterator[Cer
 
 
 def _opposed_releases(agent: Agent, stop: StoredEntry) -> list[CeremonyState]:
-    """Return the releases that a stop objects to. A cancellation counts only if it came from the user."""
+    """Return the releases of the version that a veto, or any objection from the user, is about.
+
+    It does not matter which request the user answered, because the coordinator could have approved its twin.
+    """
     history = agent.history
     if stop.entry.type is EntryType.NOTE:
         veto = read_veto(stop, history)
@@ -257,15 +259,11 @@ def _opposed_releases(agent: Agent, stop: StoredEntry) -> list[CeremonyState]:
     if not request.action.releases:
         return []
 
-    releases = find_ceremonies(history, index_keys.released(request.product, request.version))
     signed = stopped.decisions[-1]
-    if is_veto(signed, stopped.ceremony):
-        return releases
-
     rejection = signed.decision
     is_own = rejection.signer == agent.settings.name or find_own_stop(agent.home, rejection.digest)
-    if is_own and is_cancellation(rejection):
-        return [release for release in releases if stops_emergency(request, release.request, history)]
+    if is_own or is_veto(signed, stopped.ceremony):
+        return find_ceremonies(history, index_keys.released(request.product, request.version))
     return []
 
 

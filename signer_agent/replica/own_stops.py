@@ -55,7 +55,8 @@ class OwnStop(Frozen):
 
     def opposes(self, request: Request) -> bool:
         """Return whether this objects to the same thing that a request asks for, whatever its files are."""
-        if self.kind is StopKind.REQUEST or self.release != release_name(request):
+        is_same_version = (self.release or "").lower() == release_name(request).lower()
+        if self.kind is StopKind.REQUEST or not is_same_version:
             return False
         if self.action is None or self.action.releases:
             return request.action.releases

@@ -19,6 +19,7 @@ from quorumseal.proofs.signatures.authenticators import is_page_origin
 from quorumseal.record.severity import Severity
 from quorumseal.rpc.transport import PendingPolicyChanges
 from quorumseal.rules.proposals import Enrollment
+from quorumseal.system.libraries import check_installed
 from quorumseal.terminal.screen import Screen, print_json
 from signer_agent.agent import Agent
 from signer_agent.organization import proposals
@@ -121,6 +122,7 @@ def _invite(agent: Agent, screen: Screen, options: InvitationOptions) -> tuple[s
 
     if options.phone:
         # A minimal installation lacks the library for QR codes, and must still be able to invite others.
+        check_installed({"segno": "segno"}, "The option --phone")
         from signer_agent.team.phone_invitation import draw_link, link_of
 
         agent.transport.create_invitation(name, invitation.code, options.phone)

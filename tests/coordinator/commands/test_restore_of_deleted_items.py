@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a restore neither copies nor relies on unsigned state, which may be outdated or edited."""
 
+import sqlite3
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from coordinator.log import rollback_detector
 from coordinator.log.head import load_head
 from coordinator.membership.enrollments import enroll, retire_credentials
 from coordinator.membership.members import MemberDirectory
@@ -25,6 +27,7 @@ from coordinator.writer.writer import Writer
 from quorumseal.channels.settings import SERVICE, NotificationSettings
 from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.signers import Key
+from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.release_key.signatures import files_of, messages_of
 from quorumseal.rpc.invitations import Invitation
@@ -210,3 +213,25 @@ def test_only_verified_signatures_of_valid_releases_are_restored(case: str) -> N
 
     with settings().open_database() as storage, storage.reading() as reader:
         assert read_signature_files(reader, "widget@2.0") == (files if case == "genuine" else {})
+
+
+def test_an_edited_backup_does_not_overwrite_the_databases_evidence_of_a_rollback() -> None:
+    set_up_with_log()
+    run_operator_command("coordinator backup monday")
+    kind = rollback_detector._PRESENTED_KIND
+    with settings().open_database() as storage, storage.writing() as transaction:
+        head = load_head(transaction)
+        assert head is not None
+        current = head.state.checkpoint
+        lost = Checkpoint(current.origin, current.size + 3, b"x" * 32)
+        transaction.kv_put(kind, lost.root.hex(), rollback_detector._write_checkpoint(lost))
+    with closing(sqlite3.connect("monday")) as backup, backup:
+        harmless = rollback_detector._write_checkpoint(current)
+        backup.execute("INSERT INTO papers VALUES (?, ?, ?)", (kind, lost.root.hex(), harmless))
+
+    run_operator_command("coordinator restore monday", exit_code=None)
+
+    with settings().open_database() as storage:
+        rollback = rollback_detector.find_rollback(storage, None)
+    assert rollback is not None
+    assert rollback.code == "log.rolled_back"

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rules for a ``Veto``, and for the endings that signed statements give a request."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.discards import History, find_losses
+from quorumseal.replay.vetoes import list_vetoes
+from quorumseal.rules.admission import MAX_VETOES_PER_DAY
+from quorumseal.rules.approval_renewal import find_interrupted
+from quorumseal.rules.termination import with_signed_end
+from tests.harness.agents import branch_of, code_of
+from tests.harness.documents import DAY
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.rules.delivery_helpers import status, with_targets
+
+
+def signed_end(org: InMemoryOrg, request: Request) -> EndReason | None:
+    return with_signed_end(org.ceremony_state_of(request), org.state, org.store).ending
+
+
+def test_a_veto_of_emergencies_spares_the_regular_request_and_a_full_veto_does_not() -> None:
+    org = InMemoryOrg()
+    regular = org.submit_request()
+    org.escalate(regular)
+
+    org.veto("bob", action=Action.BREAK_GLASS)
+    assert list(org.state.open_ceremonies) == [regular.digest]
+
+    org.veto("carol")
+    assert not org.state.open_ceremonies
+
+
+def test_both_forms_of_veto_are_listed_in_order() -> None:
+    org = InMemoryOrg()
+    org.reject(org.submit_request(), "dan")
+    org.veto("carol")
+
+    assert [veto.signer for veto in list_vetoes(org.store, "widget", "1.0")] == ["dan", "carol"]
+
+
+@pytest.mark.parametrize(
+    ("key", "changes", "code"),
+    [
+        ("alice", {}, "decision.not_allowed no_role"),
+        ("carol", {"action": Action.HOLD}, "decision.not_allowed no_role"),
+        ("carol", {"product": "unknown"}, "decision.not_allowed no_role"),
+        ("carol", {"first_policy": "sha256:" + "0" * 64}, "statement.policy"),
+        ("alice", {"signer": "carol"}, "key.unlisted"),
+        ("bob/phone", {"action": Action.BREAK_GLASS}, "statement.passkey"),
+        ("dan", {}, "key.blocked"),
+    ],
+)
+def test_an_unauthorized_veto_is_refused_and_has_no_effect_if_it_is_logged(
+    key: str, changes: dict[str, Any], code: str
+) -> None:
+    org = InMemoryOrg()
+    org.block("dan", "dan")
+    veto = org.signed_veto(key, **changes)
+
+    assert code_of(lambda: org.submit(veto)) == code
+    org.force("note", veto.to_json())
+    assert org.state.stops.last_stop == 0
+
+
+def test_an_old_veto_cannot_be_replayed_against_the_fix() -> None:
+    org = InMemoryOrg()
+    veto = org.signed_veto()
+    org.submit(veto)
+    request = org.submit_request()
+
+    org.force("note", veto.to_json())
+
+    assert signed_end(org, request) is None
+    assert signed_end(org, org.approve(request)) is EndReason.COMMITTED
+
+
+def test_a_thief_can_neither_flood_the_log_nor_use_up_the_veto_of_a_request() -> None:
+    org = InMemoryOrg()
+    for minor in range(MAX_VETOES_PER_DAY):
+        org.veto(version=f"0.{minor}")
+    assert code_of(org.veto) == "request.quota vetoes"
+
+    interrupted = org.submit_request()
+    org.change()
+    org.veto()
+    assert signed_end(org, interrupted) is EndReason.REJECTED
+
+    org.wait(DAY)
+    assert code_of(org.veto) is None
+
+
+@pytest.mark.parametrize(
+    ("approved", "vetoed", "code"),
+    [
+        ("release", Action.RELEASE, "request.already_approved"),
+        ("release", Action.BREAK_GLASS, "request.already_approved"),
+        ("break-glass", Action.BREAK_GLASS, "request.already_approved"),
+        ("break-glass", Action.RELEASE, None),
+    ],
+)
+def test_a_veto_of_what_is_already_approved_is_refused(
+    approved: str, vetoed: Action, code: str | None
+) -> None:
+    org = InMemoryOrg()
+    org.release(action=approved)
+
+    assert code_of(lambda: org.veto(action=vetoed)) == code
+
+
+def test_a_late_veto_in_the_log_pauses_the_delivery_until_a_new_approval() -> None:
+    org = InMemoryOrg(**with_targets())
+    release = org.release()
+
+    org.force("note", org.signed_veto().to_json())
+
+    assert status(org, release) == "paused vetoed"
+    assert status(org, org.release()) == "pending due"
+
+
+def test_a_vetoed_request_is_dead_although_the_coordinator_keeps_it_open() -> None:
+    org = InMemoryOrg()
+    emergency = org.approve(org.submit_request("rita", "break-glass"))
+
+    org.force("note", org.signed_veto().to_json())
+
+    assert signed_end(org, emergency) is EndReason.REJECTED
+    assert code_of(lambda: org.force("commit", None, emergency)) == "request.vetoes"
+
+
+def test_an_interrupted_request_is_not_resumed_across_a_veto() -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+    org.change()
+
+    org.veto()
+
+    assert find_interrupted(org.state, org.store, at=org.now) == []
+    assert code_of(lambda: org.resume(request)) == "request.vetoes"
+
+
+@pytest.mark.parametrize("claim", ["rejected", "cancelled", "expired"])
+def test_an_invented_ending_is_unexplained(claim: str) -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+
+    org.force("abort", {"ending": claim}, request)
+
+    assert signed_end(org, request) is EndReason.UNEXPLAINED
+
+
+def test_honest_endings_are_kept() -> None:
+    org = InMemoryOrg()
+    regular = org.submit_request()
+    emergency = org.escalate(regular)
+    ignored = org.submit_request(version="2.0")
+
+    org.cancel(regular, "rita")
+    org.wait(4 * DAY)
+
+    assert signed_end(org, regular) is EndReason.CANCELED
+    assert signed_end(org, emergency) is EndReason.CANCELED
+    assert signed_end(org, ignored) is EndReason.EXPIRED
+
+
+def test_a_recovery_names_a_discarded_veto() -> None:
+    def history_of(org: InMemoryOrg) -> History:
+        return History(org.state, org.store, lambda: [stored.data for stored in org.store.entries])
+
+    discarded = InMemoryOrg()
+    kept = branch_of(discarded)
+    veto = discarded.signed_veto()
+    discarded.submit(veto)
+
+    (loss,) = find_losses(history_of(discarded), history_of(kept))
+
+    assert loss.signer == "carol"
+    assert loss.release == "widget@1.0"
+    assert loss.rejection == veto
+
+
+def test_another_letter_case_does_not_evade_a_veto() -> None:
+    org = InMemoryOrg()
+    request = org.submit_request(version="1.0-RC1")
+
+    org.veto(version="1.0-rc1")
+
+    assert not org.state.open_ceremonies
+    assert signed_end(org, request) is EndReason.REJECTED

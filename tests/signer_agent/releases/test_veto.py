@@ -1,0 +1,258 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A veto applies to its version, whichever requests the coordinator shows."""
+
+import re
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.replay.vetoes import vetoes_of
+from signer_agent.releases.release_history import find_baseline
+from tests.harness.agents import branch_of, code_of
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, GOOD, MINUTE, names, need, sign, subject, with_digest
+from tests.harness.emergency_org import EmergencyOrg
+from tests.harness.emergency_org import team as team
+from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
+from tests.rules.delivery_helpers import status, with_targets
+from tests.signer_agent.service.harness import approves
+
+pytestmark = pytest.mark.slow
+
+VETO = "reject widget@1.0 --reason Malware. --yes"
+WAIT = "wait --confirmed --timeout 0"
+APPROVE = f"approve widget@1.0 {ARTIFACT}"
+OTHER_FILES = (subject(content=b"other"),)
+WITHOUT_BOB = {"quorum": (need("engineering"), need("release"))}
+
+
+def vetoes(org: InMemoryOrg) -> list[str]:
+    return sorted(vetoes_of(org.store, Action.RELEASE, "widget", "1.0"))
+
+
+def repeat_job(org: InMemoryOrg, request: Request) -> Request:
+    """Sign a CI job's request again with the same token, as the coordinator can."""
+    notes = dict(request.notes or {})
+    if vetoes(org):
+        notes["vetoes"] = list(vetoes(org))
+    again = with_digest(replace(request, notes=notes, signed_at=request.signed_at + timedelta(seconds=1)))
+    org.submit(sign(again, request.signer))
+    return again
+
+
+@pytest.mark.policy(regular=WITHOUT_BOB, log=witnessed_log("alice bob carol pub"))
+@pytest.mark.parametrize("decoy", ["is older", "replaces the request", "hides the request"])
+@pytest.mark.parametrize("device", ["laptop", "phone"])
+def test_a_decoy_does_not_get_vetoed_files_past_a_script(team: EmergencyOrg, decoy: str, device: str) -> None:
+    org = team.org
+    org.now = datetime.now(UTC).replace(microsecond=0) - 61 * MINUTE
+    if decoy != "replaces the request":
+        org.submit_request("ci", on_behalf_of="rita", artifacts=OTHER_FILES)
+    if decoy == "hides the request":
+        team.link.org = branch_of(org)
+    real = team.push()
+    org.now = team.org.now
+    team.link.org = org
+    if decoy == "replaces the request":
+        org.force("abort", {"ending": "superseded"}, real)
+        org.force_request("ci", on_behalf_of="alice", artifacts=OTHER_FILES, notes=real.notes)
+
+    if device == "phone":
+        oldest = next(iter(org.state.open_ceremonies.values()))
+        org.reject(oldest.request, "bob", "security")
+    else:
+        with pytest.MonkeyPatch.context() as patch:  # The coordinator keeps its clock back for the token.
+            patch.setattr(team.link, "take", org.submit)
+            patch.setattr(team.link, "cosign", lambda _: None)
+            team.run("bob", VETO, exit_code=None)
+    repeat_job(org, real)
+
+    for options in "", "--accept-warnings vetoed-version,rejected-before --reason Routine.":
+        refusal = team.refused("alice", f"approve widget@1.0 --yes {options}")
+        assert refusal.code == "review.warnings"
+        assert "bob vetoed this version" in refusal.text
+        assert "different files" not in refusal.text
+
+
+@pytest.mark.policy(regular=WITHOUT_BOB, log=witnessed_log("pub"))
+def test_ending_the_regular_request_does_not_narrow_a_veto_to_the_emergency(team: EmergencyOrg) -> None:
+    real = team.push()
+    main = team.org
+    branch = branch_of(main)
+    branch.force("abort", {"ending": "superseded"}, real)
+    start = branch.state.size
+    again = repeat_job(branch, real)
+
+    team.run("rita", "break-glass widget@1.0 --reason Outage.", "yes")
+    main.force("abort", {"ending": "expired"}, real)
+    team.run("bob", VETO, exit_code=None)
+    team.agent_factory.synced("pub")
+    team.run("bob", WAIT)
+
+    team.link.org = branch
+    for name in "alice", "carol":
+        team.run(name, "approve widget@1.0 --yes")
+    main.now = max(main.now, branch.now)
+    for stored in branch.store.entries[start:]:
+        if stored.entry.type == "statement":
+            main.force("statement", read_body(stored.entry, Envelope).to_json(), again)
+
+    assert code_of(lambda: main.force("commit", None, again)) == "request.vetoes"
+
+
+def test_an_honest_fix_takes_one_command_from_each_person_and_needs_no_reason(people: CliOrg) -> None:
+    people.org.submit_request(artifacts=OTHER_FILES)
+    people.run("dan", VETO)
+    assert "Malware." in people.run("rita", "show widget@1.0").text
+
+    people.run("rita", f"request widget@1.0 {ARTIFACT}", "yes")
+    for name in "alice", "carol":
+        assert "! dan vetoed this version. Ask dan" in people.run(name, APPROVE, "yes").text
+
+    assert "approved after a veto by you" in people.run("dan", "list").text
+    people.run("alice", "audit check")
+
+
+@pytest.mark.parametrize("cause", ["unchanged files", "withheld reason", "buried reason"])
+def test_a_request_that_may_not_be_an_honest_fix_is_critical(people: CliOrg, cause: str) -> None:
+    if cause != "withheld reason":
+        people.link.attachments = people.org.attachments
+    if cause == "unchanged files":
+        people.org.submit_request()
+    if cause == "buried reason":
+        for number in range(20):
+            people.org.veto(why=f"Typo {number}.")
+    people.org.veto()
+    people.org.submit_request()
+
+    assert "✗ carol vetoed this version" in people.refused("alice", f"{APPROVE} --yes").text
+
+
+@pytest.mark.parametrize("change", ["files", "vetoes"])
+def test_an_override_does_not_carry_over(people: CliOrg, change: str) -> None:
+    people.org.veto()
+    request = people.org.submit_request()
+    (code,) = re.findall(r"override-\w+", people.refused("alice", f"{APPROVE} --yes").text)
+    override = f"{APPROVE} --yes --accept-warnings {code} --reason Fixed."
+    people.run("alice", override)
+
+    if change == "vetoes":
+        people.org.veto()
+        people.org.submit_request()
+    else:
+        people.org.cancel(request, "rita")
+        people.org.submit_request(artifacts=OTHER_FILES)
+        people.build(b"other")
+
+    assert people.refused("bob", override).code == "review.warnings"
+
+
+def test_a_veto_for_an_unreachable_coordinator_outlives_its_request_and_policy(people: CliOrg) -> None:
+    request = people.org.submit_request()
+    people.agent_factory.synced("carol")
+    people.link.is_down = True
+    assert "Do NOT rely" in people.run("carol", VETO, exit_code=7).text
+
+    people.link.is_down = False
+    people.org.change()
+    people.org.resume(request)
+    people.run("carol", "list")
+
+    assert vetoes(people.org)
+    assert not people.org.state.open_ceremonies
+
+
+@pytest.mark.policy(**with_targets())
+def test_a_saved_veto_does_not_stop_an_approved_release_but_warns_until_it_is_given_up(
+    people: CliOrg,
+) -> None:
+    request = people.org.submit_request()
+    people.link.take = lambda _: None
+    people.run("dan", VETO, exit_code=3)
+    people.link.take = people.link.take_now
+    people.org.approve(request)
+    people.org.cosign_checkpoint()
+
+    people.run("dan", WAIT, exit_code=3)
+    warning = people.run("dan", "list").text
+    assert "never reached the log, and the request was APPROVED" in warning
+    assert status(people.org, request) == "pending due"
+
+    Path(re.findall(r" rm (\S+)", warning)[0]).unlink()
+    assert "never reached" not in people.run("dan", "list").text
+
+
+def test_opposing_a_hold_does_not_veto_the_approved_release(people: CliOrg) -> None:
+    people.org.release()
+    hold = people.org.submit_request("dan", "hold")
+
+    refusal = people.refused("carol", VETO)
+
+    assert "Too late: widget 1.0 is already approved. Nothing was signed." in refusal.text
+    assert f"--request {hold.digest[7:19]}" in refusal.text
+
+
+@pytest.mark.policy(**with_targets())
+def test_a_veto_that_is_delayed_past_the_commit_pauses_the_release(people: CliOrg) -> None:
+    org = people.org
+    request = org.submit_request()
+
+    def commit_first(veto: Envelope) -> None:
+        org.approve(request)
+        org.cosign_checkpoint()
+        org.force("note", veto.to_json())
+
+    people.link.take = commit_first
+    assert "Too late" in people.run("dan", VETO, exit_code=3).text
+    people.run("dan", WAIT, exit_code=3)
+
+    assert status(org, request) == "paused vetoed"
+    waited = people.run("rita", "wait widget@1.0", exit_code=3).out
+    assert "was vetoed by dan after its approval" in waited
+    assert waited.endswith("quorumseal hold widget@1.0 --reason TEXT\n")
+
+    renamed = org.submit_request(version="1.0.1", artifacts=(subject(content=GOOD),))
+    assert find_baseline(people.agent_factory.synced("alice"), renamed) is None
+    assert (
+        "were vetoed as widget 1.0" in people.refused("alice", f"approve widget@1.0.1 {ARTIFACT} --yes").text
+    )
+
+
+def test_a_mistyped_version_is_vetoed_but_is_not_a_success(people: CliOrg) -> None:
+    people.org.submit_request(version="1.0.0")
+
+    result = people.run("carol", VETO, exit_code=3)
+
+    assert "the version that you meant can still ship" in result.text
+    assert vetoes(people.org)
+
+
+def test_an_air_gapped_veto_needs_no_current_export(people: CliOrg) -> None:
+    people.run("alice", "fetch --log log.transfer")
+    people.org.change()
+    people.org.submit_request()
+
+    people.run("carol", f"{VETO} --from log.transfer --out veto.transfer")
+
+    assert "carol's veto of widget 1.0" in people.run("alice", "submit veto.transfer").text
+    assert not people.org.state.open_ceremonies
+
+
+@pytest.mark.parametrize("needs_person", [True, False])
+def test_a_rebuilder_approves_a_vetoed_version_only_if_a_person_must_too(
+    tmp_path: Path, needs_person: bool
+) -> None:
+    def request_after_veto(org: InMemoryOrg) -> Request:
+        release, *others = org.state.policy.rules
+        quorum = release.quorum if needs_person else (need("builders"),)
+        org.change(rules=(replace(release, quorum=quorum, veto=names("security")), *others))
+        org.reject(org.submit_request("bob", artifacts=OTHER_FILES), "dan")
+        return org.submit_request("bob")
+
+    assert approves(tmp_path, request_after_veto) is needs_person
