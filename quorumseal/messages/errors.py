@@ -188,6 +188,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     # Approvals, rejections, extensions, incident reports, and key blocks.
     ("ceremony.unknown", "The log does not contain this request", *_LIST),
     ("ceremony.ended", "The request for {release} has already ended", *_SHOW),
+    ("ceremony.ended unexplained", "The coordinator ended the request for {release} without a cause", *_SHOW),
     ("ceremony.ended committed", "{release} already has all required approvals", *_SHOW),
     ("ceremony.vetoed", "The request for {release} was rejected", *_SHOW),
     ("ceremony.cancelled", "The request for {release} was canceled", *_SHOW),

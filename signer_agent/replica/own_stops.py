@@ -18,7 +18,7 @@ from pathlib import Path
 import msgspec
 
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, field, replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
 from quorumseal.replay import index_keys
@@ -51,6 +51,9 @@ class OwnStop(Frozen):
     kind: StopKind
     release: str | None = None
     action: Action | None = None
+    signer: str | None = None
+    request: str | None = None
+    """For a rejection or a cancellation, the digest of the request that it answers."""
     at: datetime = field(default_factory=lambda: datetime.now(UTC))
 
     def opposes(self, request: Request) -> bool:
@@ -58,6 +61,11 @@ class OwnStop(Frozen):
         is_same_version = (self.release or "").lower() == release_name(request).lower()
         if self.kind is StopKind.REQUEST or not is_same_version:
             return False
+
+        is_own_new_request = request.signer == self.signer and request.digest != self.request
+        if self.kind is StopKind.CANCELLATION and is_own_new_request:
+            return False
+
         if self.action is None or self.action.releases:
             return request.action.releases
         return request.action is self.action
@@ -103,9 +111,11 @@ def remember_statement(home: AgentHome, statement: Statement, history: Replica) 
     else:
         return
 
-    stop = OwnStop(kind=kind)
+    stop = OwnStop(kind=kind, signer=statement.signer)
+    if isinstance(statement, Rejection):
+        stop = replace(stop, request=statement.request)
     if subject is not None:
-        stop = OwnStop(kind=kind, release=release_name(subject), action=subject.action)
+        stop = replace(stop, release=release_name(subject), action=subject.action)
     digest = statement.request if isinstance(statement, Approval) else statement.digest
     remember_stop(home, digest, stop)
 

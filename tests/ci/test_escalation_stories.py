@@ -188,17 +188,17 @@ def test_only_the_emergency_is_signed_if_a_check_of_the_regular_rule_is_missing(
 def test_one_veto_of_the_regular_request_ends_both(team: EmergencyOrg) -> None:
     team.escalate(team.push())
     text = team.run("bob", REJECT, "yes", exit_code=5).text
-    assert "To veto only the emergency instead:" in text
+    assert "To object only to the emergency instead:" in text
     assert "widget 1.0 was rejected by bob" in text
-    assert team.summary() == ["release bob rejected", "break-glass rejected"]
+    assert team.summary() == ["release rejected", "break-glass rejected"]
 
 
 def test_someone_with_a_veto_over_emergencies_ends_only_the_emergency(team: EmergencyOrg) -> None:
     team.escalate(team.push(), "alice")
     team.run("rita", f"{REJECT} --yes", exit_code=5)
-    assert team.summary() == ["release open", "break-glass rita rejected"]
-    assert "rita rejected an earlier request" in team.run("bob", "review widget@1.0").text
-    assert "would release a version that was vetoed" in team.run("bob", ESCALATE, "yes", "It is safe.").text
+    assert team.summary() == ["release open", "break-glass rejected"]
+    assert "rita vetoed only emergency releases" in team.run("bob", "review widget@1.0").text
+    assert "this emergency would release it" in team.run("bob", ESCALATE, "yes", "It is safe.").text
 
 
 @pytest.mark.policy(
@@ -235,7 +235,7 @@ def test_a_veto_after_the_commit_ends_the_ratification_and_suggests_a_revocation
     result = team.run("carol", REJECT, "yes", exit_code=3)
     assert "The bundle of the break-glass release stays valid." in result.text
     assert result.out.endswith("To revoke it:  quorumseal revoke widget@1.0 --reason TEXT\n")
-    assert "the emergency was called off" in team.run("bob", "show widget@1.0").text
+    assert "the version was vetoed after this approval" in team.run("bob", "show widget@1.0").text
 
 
 @pytest.mark.parametrize(("who", "line"), [("rita", REJECT), ("alice", "cancel widget@1.0")])
@@ -362,7 +362,7 @@ def test_the_screens_show_the_veto_window_of_whichever_emergency_has_its_quorum(
         text = team.run("carol", line, exit_code=None).text
         assert "unless someone vetoes it" in text
         assert "needs approval now" not in text
-    assert team.run("carol", REJECT, "yes", exit_code=None).text.count("To veto only the emergency") == 1
+    assert team.run("carol", REJECT, "yes", exit_code=None).text.count("To object only to the emergency") == 1
 
 
 def test_an_emergency_can_be_ratified_although_an_earlier_one_was_vetoed(team: EmergencyOrg) -> None:
@@ -444,7 +444,7 @@ def test_nobody_is_urged_to_ratify_a_release_whose_ratification_was_vetoed(team:
     team.org.cancel(team.org.submit_request("rita"), "rita")  # Another request must not hide the veto.
     for line in "list", "show widget@1.0":
         text = team.run("alice", line, exit_code=None).text
-        assert "carol rejected its ratification" in text
+        assert "vetoed by carol after its approval" in text
         assert "quorumseal request" not in text
 
 

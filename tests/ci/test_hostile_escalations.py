@@ -119,15 +119,15 @@ def test_a_script_cancels_someone_elses_request_only_by_its_id(team: EmergencyOr
 
 
 @pytest.mark.policy(regular={"veto": names("security"), "quorum": (need("everyone", 3),)})
-def test_reject_fails_if_an_emergency_appears_that_it_has_not_rejected(team: EmergencyOrg) -> None:
+def test_reject_ends_an_emergency_that_appears_during_its_prompt(team: EmergencyOrg) -> None:
     regular = team.push()
 
     def reveal_emergency() -> str:
         team.escalate(regular)
         return "yes"
 
-    team.paste("carol", team.run("carol", REJECT, reveal_emergency, exit_code=3), "yes", exit_code=5)
-    assert team.summary() == ["release carol open", "break-glass carol rejected"]
+    team.run("carol", REJECT, reveal_emergency, exit_code=5)
+    assert team.summary() == ["release carol open", "break-glass rejected"]
 
 
 @pytest.mark.policy(regular={"veto": names("security"), "quorum": (need("everyone", 3),)})
@@ -147,7 +147,7 @@ def test_an_earlier_veto_is_not_reported_as_a_success_while_a_new_request_may_be
 ) -> None:
     team.org.reject(team.push(), "bob", ALL)
     team.org.cosign_checkpoint("alice pub")
-    assert "Confirmed" not in team.refused("bob", f"{REJECT} --yes").text
+    assert "Confirmed" not in team.run("bob", f"{REJECT} --yes", exit_code=5).text
 
 
 @pytest.mark.parametrize("options", ["", "--no-approve"])

@@ -6,10 +6,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.ceremony_state import EndReason
+from quorumseal.replay.statement_checks import read_statement
+from quorumseal.replay.vetoes import omitted_vetoes
 from quorumseal.rules.delivery import DeliveryState, deliveries_of
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, approval, names, subject
@@ -20,10 +21,19 @@ pytestmark = pytest.mark.slow
 
 
 def log_without_ending(team: EmergencyOrg, envelope: Envelope) -> None:
-    """Log a decision, but not the abort entry that should follow it."""
+    """Log an objection, but not the abort entry that should follow it."""
     team.org.now = max(team.org.now, datetime.now(UTC).replace(microsecond=0))
-    asked = team.org.state.open_ceremonies[read_payload(envelope.payload, Rejection).request].request
-    team.org.force("statement", envelope.to_json(), asked)
+    objection = read_statement(envelope.payload)
+    if isinstance(objection, Rejection):
+        team.org.force(
+            "statement", envelope.to_json(), team.org.state.open_ceremonies[objection.request].request
+        )
+    else:
+        team.org.force("note", envelope.to_json())
+
+
+def vetoers(team: EmergencyOrg, request: Request) -> set[str]:
+    return {veto.signer for veto in omitted_vetoes(request, team.org.store)}
 
 
 def cosign_all(team: EmergencyOrg) -> None:
@@ -44,7 +54,7 @@ def test_reject_vetoes_the_real_request_although_a_canceled_decoy_is_kept_open(t
     real = team.org.force_request("ci", on_behalf_of="alice")
     cosign_all(team)
     team.run("bob", f"{REJECT} --yes", exit_code=None)
-    assert team.org.ceremony_state_of(real).vetoed_by == {"bob"}
+    assert vetoers(team, real) == {"bob"}
 
 
 def test_a_confirmed_reject_stops_the_emergency_although_a_vetoed_request_is_kept_open(
@@ -62,7 +72,7 @@ def test_a_confirmed_reject_stops_the_emergency_although_a_vetoed_request_is_kep
     team.link.take = team.link.take_now
     cosign_all(team)
     team.run("bob", f"{REJECT} --yes", exit_code=None)
-    assert team.org.ceremony_state_of(second).vetoed_by == {"bob"}
+    assert vetoers(team, second) == {"bob"}
     team.org.wait(5 * MINUTE)
     assert not team.org.ceremony_state_of(emergency).is_committed
 
@@ -75,7 +85,7 @@ def test_an_expired_decoy_does_not_keep_reject_from_vetoing(
     team.org.force_request("alice")
     monkeypatch.setattr(team.link, "cosign", lambda _: None)
     team.run("bob", f"{REJECT} --yes", exit_code=None)
-    assert any(own.vetoed_by for own in team.ceremony_states())
+    assert all(vetoers(team, ceremony.request) for ceremony in team.ceremony_states())
 
 
 def test_cancel_is_too_late_if_the_emergency_is_committed_just_before_it(team: EmergencyOrg) -> None:
@@ -186,9 +196,9 @@ def test_a_thiefs_canceled_duplicate_does_not_make_a_colleagues_veto_too_late(te
     team.run("bob", "wait --confirmed --timeout 0")
 
 
-@pytest.mark.parametrize("line", [REJECT, "cancel widget@1.0"])
+@pytest.mark.parametrize(("line", "exit_code"), [(REJECT, 2), ("cancel widget@1.0", 3)])
 def test_an_old_stop_is_not_reported_again_if_the_requesters_key_is_blocked(
-    team: EmergencyOrg, monkeypatch: pytest.MonkeyPatch, line: str
+    team: EmergencyOrg, monkeypatch: pytest.MonkeyPatch, line: str, exit_code: int
 ) -> None:
     old = team.org.force_request("rita", artifacts=(subject(content=b"first try"),))
     team.link.take = lambda envelope: log_without_ending(team, envelope)
@@ -197,7 +207,7 @@ def test_an_old_stop_is_not_reported_again_if_the_requesters_key_is_blocked(
     team.org.block("rita", "rita")
     cosign_all(team)
     assert old.digest in team.org.state.open_ceremonies
-    assert "No release of widget 1.0 is waiting" in team.run("bob", line, exit_code=2).text
+    assert "Nothing was signed" in team.run("bob", line, exit_code=exit_code).text
 
 
 def test_hold_does_not_report_a_request_that_is_not_in_the_log(team: EmergencyOrg) -> None:
@@ -231,7 +241,10 @@ def test_canceling_a_replayed_request_is_too_late_if_the_emergency_is_committed_
         cosign_all(team)
 
     team.link.take = commit_first
-    assert "This also ends the break-glass" in team.run("alice", "cancel widget@1.0", "yes", exit_code=3).text
+    assert (
+        "This ends the request for the break-glass"
+        in team.run("alice", "cancel widget@1.0", "yes", exit_code=3).text
+    )
     assert (
         "quorumseal revoke widget@1.0" in team.run("alice", "wait --confirmed --timeout 0", exit_code=3).text
     )
@@ -243,7 +256,7 @@ def test_an_old_rejection_that_made_the_quorum_impossible_is_not_reported_again(
     team.link.take = lambda envelope: log_without_ending(team, envelope)
     team.run("bob", f"{REJECT} --yes", exit_code=None)
     cosign_all(team)
-    assert "No release of widget 1.0 is waiting" in team.run("bob", f"{REJECT} --yes", exit_code=2).text
+    assert "you have not rejected a regular release" in team.run("bob", f"{REJECT} --yes", exit_code=3).text
 
 
 def test_a_veto_after_the_emergency_prevents_reuse_although_it_answered_a_decoy(team: EmergencyOrg) -> None:
@@ -252,7 +265,7 @@ def test_a_veto_after_the_emergency_prevents_reuse_although_it_answered_a_decoy(
     team.link.take = lambda envelope: log_without_ending(team, envelope)
     team.run("bob", f"{REJECT} --yes --request {decoy.digest}", exit_code=None)
     team.link.take = team.link.take_now
-    assert team.org.ceremony_state_of(decoy).vetoed_by == {"bob"}
+    assert vetoers(team, decoy) == {"bob"}
     for ceremony in [*team.org.state.open_ceremonies.values()]:
         team.org.force("abort", {"ending": "rejected"}, ceremony.request)
     assert "cannot be reused" in team.run("alice", "request widget@1.0 --yes", exit_code=2).text

@@ -253,7 +253,7 @@ def test_an_early_commit_is_not_delivered_early_and_a_veto_still_stops_the_deliv
     assert status(org, emergency) == "pending veto-window"
     org.reject(regular, "carol", ALL)
     org.wait(WINDOW)
-    assert status(org, emergency) == "skipped called-off"
+    assert status(org, emergency) == "paused vetoed"
 
 
 def test_a_backdated_approval_does_not_shorten_the_publishers_veto_window() -> None:
@@ -281,18 +281,20 @@ def test_a_veto_of_a_parallel_request_stops_the_delivery_of_an_emergency_without
     commit_early(org, emergency)
     org.reject(regular, "carol", ALL)
     org.wait(WINDOW)
-    assert status(org, emergency) == "skipped called-off"
+    assert status(org, emergency) == "paused vetoed"
 
 
-@pytest.mark.parametrize("stop", ["reject", "cancel"])
-def test_stopping_the_resumed_request_stops_the_delivery(stop: str) -> None:
+@pytest.mark.parametrize(
+    ("stop", "expected"), [("reject", "paused vetoed"), ("cancel", "skipped called-off")]
+)
+def test_stopping_the_resumed_request_stops_the_delivery(stop: str, expected: str) -> None:
     org = team()
     regular, emergency = shipped(org)
     org.change()
     getattr(org, stop)(org.resume(regular), "bob")
     org.cosign_checkpoint()
     publish(org, emergency)
-    assert status(org, emergency) == "skipped called-off"
+    assert status(org, emergency) == expected
 
 
 def test_an_emergency_that_lists_an_earlier_veto_is_delivered() -> None:
@@ -382,8 +384,9 @@ def test_a_stopped_regular_request_never_leaves_an_emergency_that_is_open_or_due
         org.cosign_checkpoint()
         (first, second), stopped = ends(org, regular, emergency), org.ceremony_state_of(regular)
         if first is EndReason.CANCELED or stopped.vetoed_by:
+            expected = "paused vetoed" if stopped.vetoed_by else "skipped called-off"
             assert second is not None
-            assert second is not EndReason.COMMITTED or status(org, emergency) == "skipped called-off"
+            assert second is not EndReason.COMMITTED or status(org, emergency) == expected
 
 
 def test_an_emergencys_partner_is_its_regular_request_or_else_a_later_one_for_the_same_files() -> None:

@@ -65,17 +65,17 @@ def test_a_holder_refuses_a_release_whose_veto_never_reached_the_log_even_after_
     assert (refusal(site, request, "eng-1"), refusal(site, request)) == (None, "share.rejected")
     org.wait(8 * DAY)
     assert refusal(site, org.commit(version="2.0")) is None
-    assert site.agent("bea").outbox.unlogged() == []
     assert refusal(site, request) == "share.rejected"
 
 
 def test_logging_a_veto_after_a_parallel_request_was_approved_does_not_get_that_request_signed(
     site: HolderHarness,
 ) -> None:
-    vetoed, veto = site.org.submit_request(), drop_veto(site)
+    site.org.submit_request()
+    veto = drop_veto(site)
     parallel = site.org.complete(site.org.force_request())
     assert refusal(site, parallel) == "share.rejected"
-    site.org.force("statement", veto.to_json(), vetoed)
+    site.org.force("note", veto.to_json())
     assert refusal(site, parallel) == refusal(site, parallel, "eng-1") == "share.release_invalid"
 
 
@@ -97,11 +97,12 @@ def test_a_recovery_that_discards_a_veto_does_not_erase_it(site: HolderHarness, 
     if device == "computer":  # The recovery discards the request too.
         kept = cast("ThreeRoleOrg", branch_of(site.org))
         site.org.submit_request()
-        site.cli.run("bea", REJECT)
+        site.cli.run("bea", REJECT, exit_code=5)
     else:
         vetoed = site.org.submit_request()
         kept = cast("ThreeRoleOrg", branch_of(site.org))
         site.org.reject(vetoed, "bea/phone", "security")
+    site.link.take = lambda _: None  # The coordinator also drops the veto when it is resent.
     site.recover(kept, "bea")
     site.accept("bea")
     check_is_refused_until_the_named_file_is_deleted(site, kept.commit())
@@ -121,21 +122,25 @@ def test_a_rejection_that_came_too_late_blocks_the_version_only_until_its_file_i
     release = release or org.commit(artifacts=(license_file, subject(content=b"fixed")))
     org.force("status", {"head": org.state.witness_state.head})
     org.cosign_checkpoint()
-    check_is_refused_until_the_named_file_is_deleted(site, release)
+    if action == "hold":  # Whoever opposes a hold does not oppose the release.
+        assert refusal(site, release) is None
+    else:
+        check_is_refused_until_the_named_file_is_deleted(site, release)
 
 
 def test_a_holder_signs_a_release_that_was_requested_after_a_logged_veto(site: HolderHarness) -> None:
     site.org.submit_request()
-    site.cli.run("bea", REJECT)
+    site.cli.run("bea", REJECT, exit_code=5)
     assert refusal(site, site.org.commit()) is None
 
 
-def test_a_holder_signs_although_a_duplicate_was_canceled_and_other_files_were_vetoed(
+def test_a_holder_signs_although_a_duplicate_was_canceled_but_not_after_a_veto_of_a_decoy(
     site: HolderHarness,
 ) -> None:
     org = site.org
     duplicate, decoy = org.force_request(), org.force_request(artifacts=(subject(content=b"decoy"),))
     request = org.complete(org.force_request())
     org.force("statement", rejection("rita", duplicate, org.now, "").to_json(), duplicate)
-    org.force("statement", rejection("bob", decoy, org.now, "security").to_json(), decoy)
     assert refusal(site, request) is None
+    org.force("statement", rejection("bob", decoy, org.now, "security").to_json(), decoy)
+    assert refusal(site, request) == "share.release_invalid"

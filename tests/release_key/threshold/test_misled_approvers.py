@@ -92,7 +92,7 @@ def test_a_release_that_outsiders_approved_does_not_hide_an_earlier_veto(site: H
     plant_and_invalidate(site)
     for name in ("bob", "carol"):
         result = site.cli.refused(name, "approve --reapprove --yes --accept-warnings not-approved-by-you")
-        assert "bob rejected an earlier request" in result.text
+        assert "bob vetoed this version" in result.text
 
 
 def test_an_approval_in_a_demo_is_not_renewed_as_a_real_one(site: HolderHarness) -> None:

@@ -160,7 +160,8 @@ def test_approve_refuses_an_invalid_request_that_a_hostile_coordinator_logged(
 ) -> None:
     people.org.release()
     asked = people.force(**changes)
-    line = f"approve widget@{asked.version} --request {asked.digest}"
+    command = "approve" if asked.action.releases else "revoke --reason Bad."
+    line = f"{command} widget@{asked.version} --request {asked.digest}"
     assert people.refused("alice", line, exit_code=3).code_and_cause == code
 
 
@@ -245,7 +246,10 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
     assert "You cannot veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
-    people.refused("alice", "reject widget@1.0 --reason Flaky --yes", exit_code=0)
+    people.refused(
+        "alice",
+        f"reject widget@1.0 --reason Flaky --yes --request {people.ceremony_states()[0].request.digest}",
+    )
     assert people.refused("alice", f"{APPROVE} --yes").code == "decision.final"
     assert "--accept-warnings rejected" in people.refused("bob", f"{APPROVE} --yes").text
 
@@ -256,7 +260,7 @@ def test_one_rejection_during_the_veto_window_ends_a_break_glass_request(people:
     ]
     assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes --request {emergency}").text
     people.run("bob", "reject widget@1.0 --reason 'It is not down' --yes")
-    assert people.ceremony_states()[-1].vetoed_by == {"bob"}
+    assert people.org.record().request(emergency).ended_by == ("bob",)
 
 
 def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) -> None:
@@ -279,7 +283,7 @@ def test_someone_who_expects_a_release_of_their_files_does_not_approve_a_revocat
     refusal = people.refused(
         "alice", f"approve widget@1.0 {ARTIFACT} --request {revocation.digest}", exit_code=2
     )
-    assert "This is a request to revoke widget 1.0, not to release it." in refusal.text
+    assert "the open request is for the revocation of widget 1.0" in refusal.text
 
 
 def test_rejecting_an_approved_request_is_too_late_and_suggests_a_hold(people: CliOrg) -> None:
@@ -290,7 +294,7 @@ def test_rejecting_an_approved_request_is_too_late_and_suggests_a_hold(people: C
 
 
 @pytest.mark.parametrize(
-    ("who", "line"), [("carol", "reject widget@1.0 --reason Bad."), ("alice", "cancel widget@1.0")]
+    ("who", "line"), [("bob", "reject widget@1.0 --reason Bad."), ("alice", "cancel widget@1.0")]
 )
 def test_rejecting_or_canceling_an_ended_request_says_how_it_ended(
     people: CliOrg, who: str, line: str

@@ -58,7 +58,7 @@ def test_a_team_of_laptops_is_told_who_is_missing_until_everybody_has_run_a_comm
 
     assert "onfirmed" not in people.run("bob", "list").text
     assert people.run("carol", f"{WAIT} --json").json == {"confirmed": True, "unconfirmed": []}
-    assert f"{CONFIRMED} your veto." in people.run("carol", repeat).text
+    assert "Not confirmed yet" in people.run("carol", repeat).text
 
 
 @pytest.mark.policy(log=witnessed_log(threshold=2))
@@ -80,9 +80,10 @@ def test_a_missing_machine_is_exit_code_5(people: CliOrg, who: str, command: str
     digest = people.org.submit_request().digest
     assert (
         f"! Not confirmed yet: ci has not received your {subject}."
-        in people.run(who, command, exit_code=5).text
+        in people.run(who, f"{command} --request {digest}", exit_code=5).text
     )
-    result = people.run(who, f"{command} --request {digest} --json", exit_code=5).json
+    people.org.submit_request(version="2.0")
+    result = people.run(who, f"{command.replace('1.0', '2.0')} --json", exit_code=5).json
     assert (result["done"], result["unconfirmed"], result["code"]) == (True, ["ci"], "stop.unconfirmed")
     assert "code" not in people.run(who, "list --json").json
 
@@ -138,7 +139,10 @@ def test_a_veto_in_a_finished_log_is_never_shown_as_confirmed(people: CliOrg) ->
     people.run("carol", veto)
     people.link.start_new_log()
     people.org.cosign_checkpoint("alice bob carol")
-    assert "Not confirmed: your veto is in a finished log." in people.run("carol", veto).text
+    assert (
+        "Not confirmed: your veto of widget 1.0 is in a finished log."
+        in people.run("carol", "show widget@1.0").text
+    )
     assert people.run("carol", "show widget@1.0 --json").json["confirmed"] is False
 
 
@@ -183,9 +187,11 @@ def test_submit_reports_the_result_of_an_air_gapped_veto(people: CliOrg, is_too_
 def test_renewing_the_last_approval_of_a_revocation_reports_who_is_missing(people: CliOrg) -> None:
     people.org.release(witness="ci")
     request = people.org.submit_request(action="revoke")
-    people.run("alice", f"approve widget@1.0 --yes --request {request.digest}")
+    people.run("alice", f"revoke widget@1.0 --reason Bad. --yes --request {request.digest}")
     people.org.change()
-    people.run("carol", f"approve widget@1.0 --yes --request {people.org.resume(request).digest}")
+    people.run(
+        "carol", f"revoke widget@1.0 --reason Bad. --yes --request {people.org.resume(request).digest}"
+    )
     text = people.run("alice", "approve --reapprove --yes", exit_code=5).text
     assert "ci has not received the revocation of widget 1.0." in text
 
@@ -299,16 +305,16 @@ def test_an_honest_second_request_shows_the_veto_and_completes(people: CliOrg) -
     people.run("carol", VETO)
     people.build(b"fixed")
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
-    assert "carol rejected an earlier request" in people.run("dan", APPROVE).text
+    assert "carol vetoed this version" in people.paste("dan", people.refused("dan", APPROVE)).text
     people.org.change()
     people.run("rita", "request --reapprove --yes")
     people.run("dan", "approve --reapprove --yes")
-    assert "its bundle is ready" in people.run("alice", APPROVE).text
+    assert "its bundle is ready" in people.paste("alice", people.refused("alice", APPROVE)).text
 
 
 @pytest.mark.parametrize(("who", "command"), [("carol", "cancel widget@1.0 --yes"), ("alice", VETO)])
 def test_the_prompt_says_if_other_requests_stay_open(people: CliOrg, who: str, command: str) -> None:
     own, other = people.org.submit_request("carol"), people.org.submit_request()
     text = people.run(who, f"{command} --request {own.digest}").text
-    assert "This does not end widget 1.0, requested by rita." in text
+    assert "This does not end the request for widget 1.0 by rita." in text
     assert other.digest in people.org.state.open_ceremonies

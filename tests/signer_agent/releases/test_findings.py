@@ -67,20 +67,22 @@ def test_an_earlier_rejection_of_the_version_is_a_warning_but_a_cancellation_is_
     people.org.reject(people.org.submit_request(artifacts=(subject(content=b"first"),)), "rita")
     asked = people.org.submit_request()
     assert found(people) == "fact:earlier-request"
-    people.org.reject(asked, "carol")
+    people.org.reject(asked, "alice")
+    people.org.cancel(asked, "rita")
     people.org.submit_request()
     assert found(people) == "warning:rejected-before fact:earlier-request"
 
 
 def reject_first_attempt(people: CliOrg, reason: str) -> None:
-    """Have carol reject a request for the usual artifact and a second file, and give a reason."""
+    """Have alice, who has no veto, reject a request for the usual artifact and a second file."""
     text = attach(reason.encode())
     people.link.attachments[text.digest] = text
     request = people.org.submit_request(artifacts=(subject(content=b"bad"), subject("notes.txt", b"notes")))
     draft = Rejection(
-        signer="carol", signed_at=people.org.now, request=request.digest, roles=names("security")
+        signer="alice", signed_at=people.org.now, request=request.digest, roles=names("engineering")
     )
-    people.org.submit(sign(replace(draft, notes={"reason": text.digest}), "carol"))
+    people.org.submit(sign(replace(draft, notes={"reason": text.digest}), "alice"))
+    people.org.cancel(request, "rita")
 
 
 @pytest.mark.slow
@@ -90,7 +92,7 @@ def test_a_rejection_of_different_files_is_shown_and_signed_but_is_no_warning(pe
     people.org.submit_request()
     assert found(people) == "unknown:rejected-other-files fact:earlier-request"
     shown = people.run("bob", "approve widget@1.0 --yes").text
-    assert "carol rejected an earlier request for this version, which had different files" in shown
+    assert "alice rejected an earlier request for this version, which had different files" in shown
     assert "It sends the token to a caf" in shown
     record = people.run("alice", "show widget@1.0 --json").json["record"]
     assert record["verdict"]["warning_count"] == 0

@@ -82,7 +82,7 @@ def test_a_veto_that_is_not_logged_fails_both_reject_and_wait(people: CliOrg) ->
     for command in VETO, WAIT:
         result = people.run("carol", command, exit_code=3)
         assert (result.code, "Confirmed" in result.text) == ("log.withheld", False)
-        assert "Do NOT rely on your rejection." in result.text
+        assert "Tell your colleagues directly." in result.text
 
 
 def veto_and_fork(people: CliOrg) -> tuple[InMemoryOrg, InMemoryOrg]:
@@ -133,7 +133,7 @@ def test_a_veto_ends_a_parallel_request_for_the_version(people: CliOrg) -> None:
         people.run(name, APPROVE, exit_code=None)
     assert not people.org.ceremony_state_of(real).is_committed
     assert people.org.ceremony_state_of(real).ending == "rejected"
-    assert "This also ends widget 1.0, requested by bob" in vetoed.text
+    assert "This ends the request for widget 1.0 by bob" in vetoed.text
 
 
 def test_a_forged_job_request_in_the_vetoers_name_does_not_turn_the_veto_into_a_cancellation(
@@ -146,7 +146,7 @@ def test_a_forged_job_request_in_the_vetoers_name_does_not_turn_the_veto_into_a_
     )
     result = people.run("dan", APPROVE, exit_code=None)
     assert "dan" not in people.signers()
-    assert "carol rejected an earlier request for this version" in result.text
+    assert "carol vetoed this version" in result.text
 
 
 @pytest.mark.policy(**with_targets(PYPI), log=witnessed_log("bob"))
@@ -173,8 +173,9 @@ def test_a_revocation_that_is_withheld_from_all_holders_names_them(people: CliOr
     people.run("carol", "revoke widget@1.0 --reason Bad. --yes")
     text = people.run("bob", "revoke widget@1.0 --reason Bad. --yes").text
     assert "Not confirmed yet: dan and rita have not received the revocation of widget 1.0." in text
-    assert "Any 1 of these 2 would be enough." in text
     people.run("rita", "list")
+    people.run("bob", WAIT, exit_code=5)
+    people.run("dan", "list")
     people.run("bob", WAIT)
 
 

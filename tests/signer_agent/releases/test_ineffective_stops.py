@@ -30,7 +30,7 @@ def test_a_dropped_veto_is_not_confirmed_after_its_request_is_aborted(people: Cl
 
     refused = people.run("carol", WAIT, exit_code=3)
 
-    assert "Your rejection of widget@1.0 has not taken effect" in refused.text
+    assert "Your veto of widget@1.0 has not taken effect" in refused.text
     (file,) = people.agent_factory.home("carol").stops_directory.iterdir()
     assert f"rm {file}" in refused.text
     file.unlink()
@@ -49,7 +49,7 @@ def test_a_revocation_is_not_confirmed_without_its_commit_entry(people: CliOrg, 
 
     people.link.take = log_without_commit
     for name in "alice", "carol":
-        people.run(name, f"approve widget@1.0 --yes --request {revocation.digest}")
+        people.run(name, f"revoke widget@1.0 --reason Bad. --yes --request {revocation.digest}")
     org.force("abort" if is_aborted else "commit", {"ending": "expired"} if is_aborted else None, revocation)
     assert people.run("carol", WAIT, exit_code=None).exit == (3 if is_aborted else 0)
 
@@ -76,14 +76,14 @@ def test_a_veto_is_too_late_if_a_parallel_request_is_committed_just_before_it(pe
         for name in "alice", "dan":
             org.force("statement", approval(name, real, org.now, ROLES, "").to_json(), real)
         org.force("commit", None, real)
-        org.force("statement", veto.to_json(), decoy)
+        org.force("note", veto.to_json())
         org.force("abort", {"ending": "rejected"}, decoy)
 
     people.link.take = commit_the_other_request_first
     for name, command in ("carol", f"{VETO} --request {decoy.digest}"), ("bob", WAIT):
         shown = people.run(name, command, exit_code=3).text
         assert "Confirmed" not in shown
-        assert "Too late: another request has already approved widget 1.0." in shown
+        assert "Too late: widget 1.0 is already approved, and stays valid." in shown
         assert "quorumseal hold widget@1.0 --reason TEXT" in shown
     for command in "show widget@1.0 --json", "list --json":
         assert people.run("carol", command).json["confirmed"] is False
@@ -96,15 +96,16 @@ def test_a_veto_is_too_late_even_if_the_log_shows_no_cosignature_for_the_release
     people.org.wait(2 * HOUR)
     people.org.submit_request()
     shown = people.run("carol", VETO, exit_code=3).text
-    assert "Too late: another request has already approved widget 1.0." in shown
+    assert "Too late: widget 1.0 is already approved, and stays valid." in shown
 
 
 def test_rejecting_a_decoy_does_not_erase_a_dropped_veto(people: CliOrg) -> None:
     request = people.org.submit_request()
-    people.link.take = lambda _: None
+    dropped: list[Envelope] = []
+    people.link.take = dropped.append
     people.run("carol", VETO, exit_code=3)
     people.org.force("abort", {"ending": "expired"}, request)
-    people.link.take = people.link.take_now
+    people.link.take = lambda sent: None if sent in dropped else people.link.take_now(sent)
     people.org.submit_request(action="break-glass")
     people.run("carol", VETO)
     assert "has not taken effect" in people.run("carol", WAIT, exit_code=3).text
@@ -217,8 +218,7 @@ def test_a_veto_names_the_witnesses_that_a_withheld_policy_then_removes(people: 
     veto = f"{VETO} --request {people.org.submit_request().digest}"
     people.run("carol", veto)
     people.org.adopt(withheld)
-    for command in veto, WAIT:
-        assert "still accept alice and bob as witnesses" in people.run("carol", command).text
+    assert "still accept alice and bob as witnesses" in people.run("carol", WAIT).text
 
 
 def test_a_submitted_approval_of_a_hidden_request_is_remembered(people: CliOrg) -> None:

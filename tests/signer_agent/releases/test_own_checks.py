@@ -56,7 +56,7 @@ def test_a_rejection_is_signed_only_after_a_confirmation(people: CliOrg, typed: 
 
 def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: CliOrg) -> None:
     people.org.reject(people.org.submit_request(), "dan")
-    answer = people.refused("carol", f"{REJECT} --yes")
+    answer = people.refused("rita", f"{REJECT} --yes")
     assert (answer.code, "dan" in answer.text) == ("ceremony.vetoed", True)
 
 

@@ -264,7 +264,7 @@ def test_a_revocation_that_the_user_adopted_from_a_thief_is_not_confirmed_after_
 ) -> None:
     people.org.release()
     planted = people.org.submit_request("rita", "revoke")
-    assert "already requested" in people.run("rita", "revoke widget@1.0 --reason Malware --yes").text
+    assert "added no signature" in people.refused("rita", "revoke widget@1.0 --reason Malware --yes").text
     people.org.cancel(planted, "rita")
     people.org.cosign_checkpoint("alice bob carol")
     assert "has not taken effect" in people.run("rita", "wait --confirmed --timeout 0", exit_code=3).text
@@ -300,8 +300,8 @@ def test_a_revocation_that_a_thief_approved_in_the_users_name_is_not_confirmed_a
 ) -> None:
     people.org.release()
     request = people.org.approve(people.org.submit_request("rita", "revoke"), "alice")
-    shown = people.run("alice", f"approve widget@1.0 --yes --request {request.digest}").text
-    assert "already approved" in shown
+    shown = people.refused("alice", f"revoke widget@1.0 --reason Bad. --yes --request {request.digest}").text
+    assert "added no signature" in shown
     people.org.cancel(request, "rita")
     people.org.cosign_checkpoint("alice bob carol")
     people.run("alice", "wait --confirmed --timeout 0", exit_code=3)
@@ -311,7 +311,11 @@ def test_an_air_gapped_agent_also_remembers_a_revocation_that_it_adopted(people:
     people.org.release()
     planted = people.org.submit_request("rita", "revoke")
     people.run("bob", "fetch --log before.transfer")
-    people.run("rita", "revoke widget@1.0 --reason Malware --yes --from before.transfer --out rita.transfer")
+    people.run(
+        "rita",
+        "revoke widget@1.0 --reason Malware --yes --from before.transfer --out rita.transfer",
+        exit_code=3,
+    )
     people.org.cancel(planted, "rita")
     people.org.cosign_checkpoint("alice bob carol")
     people.run("bob", "fetch --log after.transfer")
@@ -323,7 +327,7 @@ def test_a_thiefs_mere_rejection_does_not_take_the_place_of_a_veto(people: CliOr
     request = people.org.submit_request()
     people.org.submit(rejection("carol", request, people.org.now, roles))
     assert "You vetoed" in people.run("carol", "reject widget@1.0 --reason Malware --yes").text
-    assert "carol" in people.org.ceremony_state_of(request).vetoed_by
+    assert "carol" in people.org.record().request(request.digest).vetoed_by
 
 
 def test_a_thiefs_cancellation_does_not_take_the_place_of_a_veto(people: CliOrg) -> None:
@@ -358,7 +362,8 @@ def test_a_thiefs_late_veto_does_not_answer_for_an_air_gapped_signer(people: Cli
     org.reject(request, "carol")
     people.run("bob", "fetch --log log.transfer")
     line = f"reject widget@1.0 --reason Malware --yes --request {request.digest}"
-    people.run("carol", f"{line} --from log.transfer --out carol.transfer", exit_code=3)
+    assert "stays valid" in people.run("carol", f"{line} --from log.transfer --out carol.transfer").text
+    assert "Too late" in people.run("bob", "submit carol.transfer", exit_code=3).text
 
 
 def test_a_hold_that_completes_one_request_does_not_wait_for_a_later_one(people: CliOrg) -> None:
@@ -366,7 +371,7 @@ def test_a_hold_that_completes_one_request_does_not_wait_for_a_later_one(people:
     org.release()
     at = org.now - 0.75 * DAY
     older = org.force_request("bob", "hold", signed_at=at, expires=at + 3 * DAY)
-    people.run("carol", f"approve widget@1.0 --yes --request {older.digest}")
+    people.run("carol", f"hold widget@1.0 --reason Bad. --yes --request {older.digest}")
     org.submit_request("rita", "hold")
     people.run("alice", "hold widget@1.0 --reason Malware --yes")
     org.cosign_checkpoint("alice bob carol")
@@ -421,7 +426,7 @@ def test_a_release_of_other_files_does_not_hide_that_a_cancellation_came_too_lat
     )
 
 
-def test_a_role_that_a_thief_claimed_does_not_become_a_veto_after_a_promotion(people: CliOrg) -> None:
+def test_a_role_that_a_thief_claimed_does_not_replace_a_veto_after_a_promotion(people: CliOrg) -> None:
     org = people.org
     request = org.submit_request()
     planted = SignedItem(envelope=rejection("alice", request, org.now, ROLES))
@@ -429,4 +434,5 @@ def test_a_role_that_a_thief_claimed_does_not_become_a_veto_after_a_promotion(pe
     people.run("alice", "submit in.transfer")
     org.change(signers=(signer("alice", ROLES), *POLICY.signers[1:]))
     org.resume(request)
-    people.run("alice", f"reject widget@1.0 --reason Bad --yes --request {request.digest}", exit_code=3)
+    people.run("alice", f"reject widget@1.0 --reason Bad --yes --request {request.digest}")
+    assert not org.state.open_ceremonies

@@ -7,6 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.replay.log_state import LogState
 from quorumseal.statements.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
@@ -37,9 +38,12 @@ def left_out(people: CliOrg, who: str, command: str = "approve") -> list[str]:
 
 
 def drop_rejection(people: CliOrg, who: str) -> None:
-    people.link.take = lambda _: None
-    people.run(who, "reject widget@1.0 --reason Broken. --yes", exit_code=3)
-    people.link.take = people.link.take_now
+    """Have someone object to the request, and drop that objection whenever it is sent."""
+    dropped: list[Envelope] = []
+    people.link.take = dropped.append
+    digest = people.ceremony_states()[-1].request.digest
+    people.run(who, f"reject widget@1.0 --reason Broken. --yes --request {digest}", exit_code=3)
+    people.link.take = lambda sent: None if sent in dropped else people.link.take_now(sent)
 
 
 def end_request(people: CliOrg, ending: str) -> None:
@@ -133,7 +137,7 @@ def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
 ) -> None:
     drop_rejection(approved, who)
     approved.org.change()
-    assert "reject it again" in approved.run(who, "list").text
+    assert "the request can be resumed" in approved.run(who, "list").text
     if who == "alice":
         approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, who, command) == ["decision.final"]
@@ -147,7 +151,7 @@ def test_a_dropped_veto_is_reported_when_another_request_releases_the_same_files
     end_request(approved, ending)
     approved.run("carol", "list")
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
-    assert "Reject the open request too" in approved.run("carol", "list").text
+    assert "Your veto of widget 1.0 is NOT in the log" in approved.run("carol", "list").text
     approved.org.approve(approved.ceremony_states()[-1].request, "alice dan")
     for _ in range(2):
         assert "never reached the log, and the request was APPROVED" in approved.run("carol", "list").text
@@ -171,23 +175,22 @@ def test_an_invalidated_release_that_the_signer_rejected_is_not_reapproved(
     people.refused("alice", f"{accepting} --reapprove --yes --reason Hurry.", exit_code=2)
 
 
-@pytest.mark.parametrize("is_rebuilt", [False, True])
-def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
-    approved: CliOrg, is_rebuilt: bool
+@pytest.mark.parametrize("content", [GOOD, b"fixed"])
+def test_approving_a_new_request_after_a_dropped_veto_needs_a_reason(
+    approved: CliOrg, content: bytes
 ) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, "cancellation")
-    approved.build(b"fixed" if is_rebuilt else GOOD)
+    approved.build(content)
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     approved.run("alice", "approve widget@1.0 --yes")
-    if is_rebuilt:
-        approved.run("carol", "approve widget@1.0 --yes")
-    else:
-        refused = approved.refused("carol", "approve widget@1.0 --yes")
-        assert "carol rejected these files, but that rejection is not in the log" in refused.text
-        approved.paste("carol", refused)
+
+    refused = approved.run("carol", "approve widget@1.0 --yes", exit_code=3)
+    assert "carol rejected this version, but that rejection is not in the log" in refused.text
+    assert approved.signers() == ["alice"]
+
+    approved.paste("carol", refused)
     assert approved.ceremony_states()[-1].is_committed
-    assert "Your rejection" not in approved.run("carol", "list").text
 
 
 def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: CliOrg) -> None:
@@ -211,10 +214,9 @@ def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: C
     end_request(people, "policy change")
     request_build(GOOD)
     people.run("carol", "approve widget@1.0 --accept-warnings rejected-by-you --reason Fixed. --yes")
-    assert "Reject the open request" not in people.run("carol", "list").text
     end_request(people, "cancellation")
     request_build(b"evil")
-    assert "carol rejected these files" in people.refused("carol", "approve widget@1.0 --yes").text
+    assert "carol rejected this version" in people.run("carol", "approve widget@1.0 --yes", exit_code=3).text
 
 
 @pytest.mark.parametrize("who", ["carol", "rita"], ids=["veto", "cancellation"])
@@ -352,10 +354,10 @@ def test_the_json_of_a_reapproval_does_not_let_one_confirmed_revocation_speak_fo
         files = (subject(content=version.encode()),)
         people.org.release(version, artifacts=files)
         requests.append(people.org.submit_request("rita", "revoke", version, artifacts=files))
-        people.run("alice", f"approve widget@{version} --yes --request {requests[-1].digest}")
+        people.run("alice", f"revoke --reason Bad. widget@{version} --yes --request {requests[-1].digest}")
     people.org.change()
     completed, still_open = map(people.org.resume, requests)
-    people.run("carol", f"approve widget@1.0 --yes --request {completed.digest}")
+    people.run("carol", f"revoke --reason Bad. widget@1.0 --yes --request {completed.digest}")
     answer = people.run("alice", "approve --reapprove --yes --json").json
     assert [*people.org.state.open_ceremonies] == [still_open.digest]
     assert answer == {"done": True, "left_out": {}}

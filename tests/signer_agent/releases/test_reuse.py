@@ -6,7 +6,7 @@ import pytest
 from quorumseal.kernel.statements import Request
 from quorumseal.statements.notes import RequestNotes
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, MINUTE, rule, subject
+from tests.harness.documents import ARTIFACT, HOUR, MINUTE, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.signer_agent.releases.harness import revoke_dan
 
@@ -30,7 +30,9 @@ def refusal(people: CliOrg, who: str = "rita", line: str = AGAIN) -> str:
 
 
 def test_a_reused_request_has_the_same_files_but_no_approvals_and_uploads_nothing(people: CliOrg) -> None:
-    expire(people, people.org.approve(people.org.submit_request("rita"), "alice"))
+    notes = RequestNotes(deadline=people.org.now + HOUR).to_json()
+    people.org.approve(people.org.submit_request("rita", notes=notes), "alice")
+    people.org.wait(HOUR)
     assert people.run("rita", "show widget@1.0", exit_code=None).text.endswith(f"quorumseal {AGAIN}")
     people.run("rita", f"{AGAIN} --yes")
     new = people.ceremony_states()[-1]

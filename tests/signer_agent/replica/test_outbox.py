@@ -101,13 +101,12 @@ def test_a_withheld_veto_causes_a_warning_before_and_after_the_release_is_approv
     assert "submit" not in agent_factory.link.calls
 
 
-@pytest.mark.parametrize("kind", [approval, rejection])
-def test_an_unsent_decision_on_an_ended_request_is_dropped_and_reported_once(
-    agent_factory: AgentFactory, said: Callable[[], str], kind: Callable[..., Envelope]
+def test_an_unsent_approval_on_an_ended_request_is_dropped_and_reported_once(
+    agent_factory: AgentFactory, said: Callable[[], str]
 ) -> None:
     org, asked = agent_factory.org, agent_factory.org.submit_request()
     dan, agent_factory.link.take = agent_factory.synced("dan"), lambda _: None
-    assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == "log.withheld"
+    assert code_of(lambda: dan.send(approval("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.reject(asked, "rita")
     agent_factory.synced("dan")
     assert "too late to resend" in said()
@@ -116,14 +115,15 @@ def test_an_unsent_decision_on_an_ended_request_is_dropped_and_reported_once(
 
 
 @pytest.mark.parametrize("days_away", [0, 8])
-def test_the_first_command_warns_if_the_files_of_a_dormant_veto_were_approved(
+def test_the_first_command_warns_if_the_files_of_a_lost_veto_were_approved(
     agent_factory: AgentFactory, said: Callable[[], str], monkeypatch: pytest.MonkeyPatch, days_away: int
 ) -> None:
     org, asked = agent_factory.org, agent_factory.org.submit_request()
     dan, agent_factory.link.take = agent_factory.synced("dan"), lambda _: None
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.cancel(asked, "rita")
-    assert agent_factory.synced("dan").outbox.unlogged() == []
+    agent_factory.synced("dan")
+    assert said() == ""
     org.release()
     later = org.now + days_away * DAY
     monkeypatch.setattr("signer_agent.agent.datetime", SimpleNamespace(now=lambda _: later))
