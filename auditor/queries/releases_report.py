@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queries for releases, and for the approvals and rejections that signers gave."""
+"""Queries for releases, and for the approvals, rejections, and vetoes that signers gave."""
 
 from collections.abc import Iterator
 from datetime import datetime
+from heapq import merge
 
 from auditor.log_verification.context import AuditContext
 from quorumseal.audit.exceptions_report import describe_ceremony, end_reason_cell
@@ -10,9 +11,11 @@ from quorumseal.audit.formatting import find_request, request_text, warnings_tex
 from quorumseal.audit.rows import AuditRow, key_kinds_text, texts
 from quorumseal.audit.statement_index import AuditIndexKey
 from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
 from quorumseal.policy.fingerprints import fingerprint
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.finding_types import git_commits
 from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.release_record import ReleaseRecord
@@ -22,6 +25,9 @@ from quorumseal.record.timeline import verb_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason, release_name
 from quorumseal.replay.escalation import find_regular
+from quorumseal.replay.policy_lookup import load_policy
+from quorumseal.replay.statement_checks import open_declaration
+from quorumseal.replay.vetoes import LoggedVeto
 from quorumseal.rules.release_validity import validity_of
 from quorumseal.statements.notes import find_ticket
 from quorumseal.statements.policy_settings import EVERYONE
@@ -114,7 +120,47 @@ def _decided(audit: AuditContext) -> Iterator[CeremonyState]:
 
 
 def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each approval and rejection in the audit period."""
+    """Yield a row for each approval, rejection, and veto in the audit period."""
+    vetoes = (_describe_veto(veto, audit) for veto in audit.vetoes() if audit.period.has(veto.at))
+    yield from merge(_list_request_decisions(audit), vetoes, key=lambda row: row.at)
+
+
+def _describe_veto(veto: LoggedVeto, audit: AuditContext) -> AuditRow:
+    entry = veto.stored.entry
+    policy = load_policy(audit.store, entry.policy).policy
+    _, key = open_declaration(read_body(entry, Envelope), policy)
+    rule = policy.find_rule(veto.action, veto.product)
+    assert rule is not None  # noqa: S101 - the replay has checked the veto against this rule
+    roles = policy.roles_held(veto.signer, key) & rule.veto
+
+    key_kind = KeyKind.of(key)
+    reason = audit.text(veto.reason)
+    return AuditRow(
+        at=veto.at,
+        message=f"{veto.signer} vetoed {request_text(veto)}",
+        details=(key_kind.text,),
+        wrote=texts(reason),
+        cells={
+            "release": release_name(veto),
+            "action": str(veto.action),
+            "signer": veto.signer,
+            "decision": "vetoed",
+            "roles": tuple(sorted(roles)),
+            "checks": (),
+            "accepted_warnings": (),
+            "passkey": key.is_passkey,
+            "key": fingerprint(key),
+            "key_kind": key_kind.type,
+            "hybrid": key_kind.is_hybrid,
+            "reason": reason,
+            "ticket": None,
+            "git_commit": (),
+            "renews": None,
+        },
+    )
+
+
+def _list_request_decisions(audit: AuditContext) -> Iterator[AuditRow]:
     for ceremony in _decided(audit):
         attached = audit.attached(ceremony)
         for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):

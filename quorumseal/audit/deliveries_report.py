@@ -16,6 +16,7 @@ from quorumseal.record.timeline import receipt_text
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState
 from quorumseal.replay.log_state import revocations_of
+from quorumseal.replay.vetoes import omitted_vetoes
 from quorumseal.rules.delivery import STILL_AT_TARGET, deliveries_of
 from quorumseal.rules.release_validity import applicable_revocations
 from quorumseal.statements.notes import DeliveryOutcome, Receipt
@@ -40,9 +41,13 @@ def _results(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:
         # An honest publisher can log "started" just after a revocation, but it then checks and refuses.
         # A failure without a start happened during the download, before the target was contacted.
         has_run = receipt.outcome is DeliveryOutcome.FAILED and start is not receipt
-        if (has_run or receipt.outcome is DeliveryOutcome.DELIVERED) and _was_stopped(ceremony, start, audit):
+        reached_target = has_run or receipt.outcome is DeliveryOutcome.DELIVERED
+        if reached_target and _was_stopped(ceremony, start, audit):
             severity = Severity.CRITICAL
             message += ", which started after a revocation or during a hold"
+        elif reached_target and _was_vetoed(ceremony, start, audit):
+            severity = Severity.CRITICAL
+            message += ", which started after a veto"
         message = f"{ceremony.release}: {receipt.signer} {message}"
         yield _row(ceremony, receipt, logged.at, severity, message, receipt.outcome)
 
@@ -55,6 +60,13 @@ def _was_stopped(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) -
     outcomes = revocations_of(audit.state, audit.store, request.product)
     earlier = (outcome for outcome in outcomes if outcome.commit not in later)
     return bool(applicable_revocations(request, earlier, at=logged.entry.at))
+
+
+def _was_vetoed(ceremony: CeremonyState, receipt: Receipt, audit: AuditScope) -> bool:
+    """Return whether the log already had a veto that the release omits when it recorded a receipt."""
+    (logged,) = audit.store.find(index_keys.statement(receipt.digest))
+    vetoes = omitted_vetoes(ceremony.request, audit.store)
+    return any(veto.stored.position < logged.position for veto in vetoes)
 
 
 def _not_withdrawn(ceremony: CeremonyState, audit: AuditScope) -> Iterator[AuditRow]:

@@ -1,18 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Queries for unusual requests, such as break-glass releases and waivers, and for missing attachments."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 
 from quorumseal.audit.formatting import ending_text, find_request, request_text
 from quorumseal.audit.rows import AuditRow, key_kinds_text, texts
 from quorumseal.audit.scope import AuditScope
 from quorumseal.audit.statement_index import AttachmentKind, AttachmentReference, AuditIndexKey
-from quorumseal.frozen import replace
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.documents import Sha256
+from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, AttachmentSet
 from quorumseal.record.finding_types import Finding, git_commits
 from quorumseal.record.key_kinds import KeyKind
@@ -20,9 +21,11 @@ from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import verb_of
 from quorumseal.replay import index_keys
 from quorumseal.replay.ceremony_state import CeremonyState, EndReason
-from quorumseal.replay.escalation import can_escalate, find_regular
+from quorumseal.replay.escalation import can_escalate
+from quorumseal.replay.vetoes import LoggedVeto, list_vetoes, omitted_vetoes
 from quorumseal.rules.break_glass import find_ratification_time
 from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.termination import checked_ending
 from quorumseal.statements.notes import Report, Unreadable, find_ticket
 from quorumseal.statements.policy_settings import settings_of
 from quorumseal.terminal.csv_output import Cell
@@ -36,6 +39,7 @@ def list_missing(audit: AuditScope) -> Iterator[AuditRow]:
     A missing text is only a warning, because texts can be erased on purpose. Missing findings are critical,
     because without them no one can tell which warnings an approver saw.
     """
+    vetoes = {veto.reason: veto for veto in audit.vetoes()}
     for reference in audit.references():
         if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
             continue
@@ -46,8 +50,8 @@ def list_missing(audit: AuditScope) -> Iterator[AuditRow]:
             severity, noun = Severity.WARNING, "comments"
             is_missing = not audit.attachments([reference.digest or ""])
         if is_missing:
-            request = find_request(reference.request, audit.store)
-            about = request_text(request) if request else "a block"
+            subject = find_request(reference.request, audit.store) or vetoes.get(reference.digest)
+            about = request_text(subject) if subject else "a block"
             yield AuditRow(
                 at=reference.at,
                 severity=Severity.UNKNOWN if audit.is_omitted(reference.digest) else severity,
@@ -79,6 +83,8 @@ def list_break_glass(audit: AuditScope) -> Iterator[AuditRow]:
             report = _report_status(ceremony, reported_at, audit)
             severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
             duties = f"{ratification[1]}; {report[1]}"
+            if vetoers := _vetoers(ceremony, audit):
+                duties += f"; later vetoed by {names_text(sorted(vetoers))}"
             message = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
         else:
             severity, ended = _describe_ending(ceremony, audit)
@@ -103,12 +109,15 @@ def _describe_ending(emergency: CeremonyState, audit: AuditScope) -> tuple[Sever
     request = emergency.request
     if emergency.is_interrupted:
         return Severity.WARNING, "was interrupted by a policy change"
+
+    ending = checked_ending(emergency, audit.state, audit.store)
+    if ending is EndReason.UNEXPLAINED:
+        return Severity.WARNING, "was ended by the coordinator, for no reason that the log supports"
     if emergency.ending is EndReason.REJECTED:
-        regular = find_regular(request, audit.store)  # Its veto also ends the emergency.
-        objectors = emergency.objectors | (regular.vetoed_by if regular else set())
-        return Severity.WARNING, "was rejected" + (
-            f" by {names_text(sorted(objectors))}" if objectors else ""
-        )
+        objectors = emergency.objectors | _vetoers(emergency, audit)
+        by = f" by {names_text(sorted(objectors))}" if objectors else ""
+        return Severity.WARNING, f"was rejected{by}"
+
     is_overtaken = emergency.ending is EndReason.SUPERSEDED and any(
         other.is_committed and can_escalate(request, other.request)
         for other in audit.ceremonies_of(request.product, request.version)
@@ -118,6 +127,11 @@ def _describe_ending(emergency: CeremonyState, audit: AuditScope) -> tuple[Sever
     if emergency.ending is EndReason.EXPIRED:
         return Severity.WARNING, "expired"
     return Severity.WARNING, f"{'was' if emergency.ending else 'is'} {ending_text(emergency.ending)}"
+
+
+def _vetoers(ceremony: CeremonyState, audit: AuditScope) -> set[str]:
+    """Return the signers of the vetoes that a request does not list."""
+    return {veto.signer for veto in omitted_vetoes(ceremony.request, audit.store)}
 
 
 def _ratification_status(
@@ -196,43 +210,93 @@ def list_lifts(audit: AuditScope) -> Iterator[AuditRow]:
         yield describe_ceremony(ceremony, audit, message, lifted=lifted)
 
 
-def list_retries(audit: AuditScope) -> Iterator[AuditRow]:
-    """Yield a row for each version that was approved after someone had rejected it.
+class _Objection(Frozen):
+    """A rejection or a veto, with its position in the log and the files that it opposes."""
 
-    A rejection ends only one request, so the requester can submit another and ask different approvers.
-    That is an exception if any rejected file is approved. Replacing the files is the normal way to respond.
+    position: int
+    signer: str
+    verb: str
+    files: frozenset[Sha256]
+
+
+def list_retries(audit: AuditScope) -> Iterator[AuditRow]:
+    """Yield a row for each version that was approved after someone had rejected or vetoed it.
+
+    After either, the requester can submit another request and ask different approvers. That is an exception
+    if any rejected file is approved. Replacing the files is the normal way to respond.
     """
-    ceremonies = audit.ceremonies(AuditIndexKey.REJECTION)
-    rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
-    for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
-        objectors, rejected_files, verbs = set[str](), set[Sha256](), set[str]()
-        for ceremony in audit.ceremonies_of(product, version):
-            if not ceremony.request.action.releases:
-                continue
-            files = {subject.digest for subject in ceremony.request.artifacts}
-            objectors |= ceremony.objectors
-            made = (
-                signed.decision
-                for signed in ceremony.decisions
-                if signed.decision.signer in ceremony.objectors
-            )
-            verbs |= {verb_of(decision, ceremony) for decision in made} - {"approved"}
-            rejected_files |= files if ceremony.objectors else set()
-            if objectors and ceremony.is_committed:
-                is_same = bool(files & rejected_files)
-                if audit.period.has(_date_of(ceremony)):
-                    who = tuple(sorted(objectors))
-                    objected = f"{names_text(who)} had {' or '.join(sorted(verbs))}"
-                    what = f"{request_text(ceremony.request)}, which {objected}"
-                    message = (
-                        f"{_approvers_text(ceremony)} approved {what}{'' if is_same else ' with other files'}"
-                    )
-                    severity = Severity.WARNING if is_same else Severity.FACT
-                    yield describe_ceremony(
-                        ceremony, audit, message, severity, rejected_by=who, same_files=is_same
-                    )
-                if is_same:  # Otherwise, approving other files first would hide a later exception.
-                    objectors, rejected_files = set(), set()
+    rejected = (ceremony.request for ceremony in audit.ceremonies(AuditIndexKey.REJECTION))
+    versions = [(request.product, request.version) for request in rejected]
+    versions += [(veto.product, veto.version) for veto in audit.vetoes()]
+
+    for product, version in dict.fromkeys(versions):
+        rows = _list_retries_of(product, version, audit)
+        yield from (row for row in rows if audit.period.has(row.at))
+
+
+def _list_retries_of(product: str, version: str, audit: AuditScope) -> Iterator[AuditRow]:
+    ceremonies = audit.ceremonies_of(product, version)
+    releases = [ceremony for ceremony in ceremonies if ceremony.request.action.releases]
+    vetoes = list_vetoes(audit.store, product, version)
+    objections = [*_find_rejections(releases), *(_as_objection(veto, releases) for veto in vetoes)]
+    commits = {ceremony.chain[-1].position: ceremony for ceremony in releases if ceremony.is_committed}
+
+    reported_until = 0
+    for position, ceremony in sorted(commits.items()):
+        earlier = [objection for objection in objections if reported_until < objection.position < position]
+        if not earlier:
+            continue
+
+        row = _describe_retry(ceremony, earlier, audit)
+        yield row
+        if row.is_exception:  # Otherwise, approving other files first would hide a later exception.
+            reported_until = position
+
+
+def _find_rejections(releases: Iterable[CeremonyState]) -> Iterator[_Objection]:
+    """Yield the rejections that are not vetoes, each of which opposes only the files of its request."""
+    for ceremony in releases:
+        rejecters = ceremony.objectors - ceremony.vetoed_by
+        for stored, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
+            decision = signed.decision
+            if isinstance(decision, Rejection) and decision.signer in rejecters:
+                yield _Objection(
+                    position=stored.position,
+                    signer=decision.signer,
+                    verb=verb_of(decision, ceremony),
+                    files=_files_of([ceremony]),
+                )
+
+
+def _as_objection(veto: LoggedVeto, releases: Iterable[CeremonyState]) -> _Objection:
+    """Return a veto as an objection to all files requested before it, so that a decoy cannot deflect it."""
+    verb = "vetoed" if veto.stored.entry.type is EntryType.NOTE else "rejected"
+    if veto.action is Action.BREAK_GLASS:
+        verb += " as an emergency"
+
+    position = veto.stored.position
+    earlier = (ceremony for ceremony in releases if ceremony.chain[0].position < position)
+    return _Objection(position=position, signer=veto.signer, verb=verb, files=_files_of(earlier))
+
+
+def _files_of(ceremonies: Iterable[CeremonyState]) -> frozenset[Sha256]:
+    return frozenset(file.digest for ceremony in ceremonies for file in ceremony.request.artifacts)
+
+
+def _describe_retry(ceremony: CeremonyState, objections: Sequence[_Objection], audit: AuditScope) -> AuditRow:
+    objectors = tuple(sorted({objection.signer for objection in objections}))
+    verbs = " or ".join(sorted({objection.verb for objection in objections}))
+    approved = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}"
+    message = f"{approved}, which {names_text(objectors)} had {verbs}"
+
+    files = _files_of([ceremony])
+    is_same = any(files & objection.files for objection in objections)
+    if not is_same:
+        # The coordinator may have hidden these very files until after a veto, so do not call them different.
+        message += "; the log does not tie that objection to these files"
+
+    severity = Severity.WARNING if is_same else Severity.FACT
+    return describe_ceremony(ceremony, audit, message, severity, rejected_by=objectors, same_files=is_same)
 
 
 def list_revocations(audit: AuditScope) -> Iterator[AuditRow]:

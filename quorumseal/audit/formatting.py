@@ -14,7 +14,8 @@ from quorumseal.replay.ceremony_state import EndReason, release_name
 from quorumseal.replay.log_store import LogHistory
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.statement_checks import read_statement
-from quorumseal.statements.notes import RequestDeclaration
+from quorumseal.replay.vetoes import LoggedVeto
+from quorumseal.statements.notes import RequestDeclaration, Veto
 from quorumseal.terminal.formatting import count_text, names_text
 
 _REASONS: Final = {
@@ -56,8 +57,8 @@ def ending_text(ending: EndReason | None) -> str:
     return "refused for lack of room" if ending is EndReason.NO_ROOM else words.get(ending, str(ending))
 
 
-def request_text(request: Request) -> str:
-    """Describe a request, for example as ``widget@1.0`` or ``the hold on widget@1.0``."""
+def request_text(request: Request | Veto | LoggedVeto) -> str:
+    """Describe what is requested or vetoed, for example as ``widget@1.0`` or ``the hold on widget@1.0``."""
     if request.action is Action.RELEASE:
         return release_name(request)
     kinds = {Action.REVOKE: "revocation of", Action.HOLD: "hold on"}

@@ -7,7 +7,7 @@ from datetime import datetime
 from functools import cached_property
 
 from quorumseal.audit.period import Period
-from quorumseal.audit.statement_index import AttachmentReference
+from quorumseal.audit.statement_index import AttachmentReference, AuditIndexKey
 from quorumseal.kernel.signers import Key
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
@@ -17,6 +17,7 @@ from quorumseal.replay.log_state import LogState
 from quorumseal.replay.log_store import LogHistory, StoredEntry
 from quorumseal.replay.policy_lookup import LoggedPolicy
 from quorumseal.replay.stops import witness_owner
+from quorumseal.replay.vetoes import LoggedVeto, read_veto
 from quorumseal.statements.attachments import Attachment
 from quorumseal.statements.policy_settings import agent_keys_of
 
@@ -66,6 +67,10 @@ class AuditScope(ABC):
     def ceremonies(self, label: str) -> Iterator[CeremonyState]:
         """Yield each ceremony that has an entry with the given index key, without duplicates."""
         return self.load(stored.entry.ceremony or "" for stored in self.scan(label))
+
+    def vetoes(self) -> Iterator[LoggedVeto]:
+        """Yield each ``Veto``, oldest first. A veto in the form of a rejection belongs to its ceremony."""
+        return (read_veto(stored, self.store) for stored in self.scan(AuditIndexKey.VETO))
 
     def load(self, requests: Iterable[str]) -> Iterator[CeremonyState]:
         """Yield the ceremony for each request digest, without duplicates."""

@@ -13,6 +13,7 @@ from quorumseal.statements.notes import (
     DecisionNotes,
     Receipt,
     RequestNotes,
+    Veto,
     attachments_of,
     statement_notes,
 )
@@ -23,6 +24,7 @@ class AuditIndexKey(StrEnum):
 
     DECISION = "audit decision"
     REJECTION = "audit rejection"
+    VETO = "audit veto"
     BREAK_GLASS = "audit break-glass"
     WAIVER = "audit waiver"
     LIFT = "audit lift"
@@ -54,6 +56,7 @@ def audit_keys_of(statement: Statement) -> list[AuditIndexKey]:
     applies = {
         AuditIndexKey.DECISION: isinstance(statement, Decision),
         AuditIndexKey.REJECTION: isinstance(statement, Rejection),
+        AuditIndexKey.VETO: isinstance(statement, Veto),
         AuditIndexKey.RECEIPT: isinstance(statement, Receipt),
         AuditIndexKey.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
         AuditIndexKey.WAIVER: request is not None and bool(request.waivers),

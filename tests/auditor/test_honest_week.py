@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An audit of an ordinary week lists each real exception once, and nothing else."""
 
+import re
 from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
@@ -54,7 +55,9 @@ def play_week(people: CliOrg) -> None:
     request(people, "1.1")
     people.run("carol", "reject widget@1.1 --reason 'It loses rows.' --yes")
     request(people, "1.1", "--reason Fixed.")
-    approve(people, "1.1")
+    refusal = people.run("alice", "approve widget@1.1 --check scan --yes", exit_code=None)
+    (override,) = re.findall(r"override-\w+", refusal.out + refusal.err)
+    approve(people, "1.1", f"--accept-warnings {override}")
 
     request(people, "1.2")
     approve(people, "1.2", by="carol")

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how the audit reports the veto of a version, which belongs to no request."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.finding_types import warning
+from signer_agent.review.log_findings import VETOED
+from tests.auditor.harness import ask, auditable_org, check, explained, export_for_audit, run
+from tests.harness.documents import DAY, subject
+from tests.harness.publishers import with_targets
+from tests.rules.delivery_helpers import report
+
+OTHER_FILES = (subject(content=b"other"),)
+
+
+def test_a_veto_without_a_request_is_listed_among_the_decisions_of_its_period() -> None:
+    org = auditable_org()
+    org.veto()
+    org.wait(30 * DAY)
+
+    (row,) = ask(org, "approvals")
+
+    assert row["message"] == "carol vetoed widget@1.0"
+    assert row["roles"] == ["security"]
+    assert row["reason"] == "Malware."
+    assert not ask(org, "approvals --since 2024-02")
+
+
+def test_an_honest_fix_is_listed_but_is_not_an_exception() -> None:
+    org = auditable_org()
+    org.submit_request()
+    org.veto()
+    fix = org.submit_request(artifacts=OTHER_FILES)
+    org.approve(fix, notes=org.decision_notes(warning(VETOED, "carol vetoed this version")))
+    org.cosign_checkpoint()
+
+    (row,) = ask(org, "retries")
+
+    assert row["rejected_by"] == ["carol"]
+    assert check(org).exit == 0
+
+
+@pytest.mark.parametrize("verb", ["vetoed", "rejected"])
+def test_approving_vetoed_files_is_an_exception_despite_a_decoy_and_without_signed_warnings(
+    verb: str,
+) -> None:
+    org = auditable_org()
+    org.cancel(org.submit_request(), "rita")
+    decoy = org.submit_request(artifacts=OTHER_FILES)
+    if verb == "vetoed":
+        org.veto()
+    else:
+        org.reject(decoy, "carol")
+
+    org.release(by="alice dan")
+
+    assert explained(org) == {"retries": [f"alice and dan approved widget@1.0, which carol had {verb}"]}
+
+
+@pytest.mark.parametrize("action", [Action.RELEASE, Action.BREAK_GLASS])
+def test_a_vetoed_emergency_names_the_vetoer(action: Action) -> None:
+    org = auditable_org()
+    org.escalate(org.submit_request())
+    org.veto(action=action)
+
+    assert explained(org) == {
+        "break-glass": ["alice's break-glass request for widget@1.0 was rejected by carol"]
+    }
+    assert not ask(org, "violations")
+
+
+def test_an_emergency_is_not_called_rejected_unless_someone_signed_that() -> None:
+    org = auditable_org()
+    org.force("abort", {"ending": "rejected"}, org.submit_request(action="break-glass"))
+
+    (row,) = ask(org, "break-glass")
+
+    assert "was ended by the coordinator" in row["message"]
+
+
+def test_a_veto_after_an_emergency_release_is_neither_a_retry_nor_a_violation() -> None:
+    org = auditable_org()
+    org.release(action="break-glass")
+    org.veto("dan")
+
+    (row,) = ask(org, "break-glass")
+
+    assert row["message"].endswith("later vetoed by dan")
+    assert not ask(org, "retries")
+    assert not ask(org, "violations")
+
+
+def test_leaving_a_vetoed_request_open_is_a_violation() -> None:
+    org = auditable_org()
+    org.submit_request()
+    org.force("note", org.signed_veto().to_json())
+
+    (row,) = ask(org, "violations")
+
+    assert row["message"] == "The coordinator left widget@1.0 open, although the request was rejected"
+
+
+def test_logging_a_late_veto_is_a_violation() -> None:
+    org = auditable_org()
+    org.release()
+    org.force("note", org.signed_veto("dan").to_json())
+
+    (row,) = ask(org, "violations")
+
+    assert "accepted dan's veto of widget@1.0, although that version was already approved" in row["message"]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_exception"),
+    [("started", "delivered", False), ("started failed", "started delivered", True)],
+)
+def test_a_delivery_is_an_exception_if_it_started_after_a_veto(
+    before: str, after: str, is_exception: bool
+) -> None:
+    org = auditable_org(**with_targets())
+    released = org.release()
+    report(org, released, before)
+    org.force("note", org.signed_veto("dan").to_json())
+    report(org, released, after)
+
+    assert ("deliveries" in explained(org)) is is_exception
+
+
+def test_a_pack_contains_the_reasons_for_vetoes() -> None:
+    org = auditable_org()
+    org.submit_request()
+    org.veto(why="It steals tokens.")
+    org.veto(why="It is not ready.", version="2.0")
+    org.cosign_checkpoint()
+
+    run(f"audit export pack --log {export_for_audit(org)}")
+
+    assert "It steals tokens." in Path("pack/records.jsonl").read_text()
+    assert "It is not ready." in Path("pack/tables/approvals.csv").read_text()
+    assert run("audit check pack --trust trust.json").exit == 0
+
+
+def test_a_missing_reason_is_reported_with_the_vetoed_version() -> None:
+    org = auditable_org()
+    org.veto()
+    org.attachments.clear()
+
+    (row,) = ask(org, "missing")
+
+    assert row["message"] == "carol's comments on widget@1.0 are missing or unreadable"
